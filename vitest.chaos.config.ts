@@ -6,6 +6,7 @@ export default defineConfig({
     name: "chaos",
     include: ["test/chaos/**/*.test.ts"],
     setupFiles: ["test/harness/print-logs.ts"],
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     reporters: ["default", "./tools/summary-reporter.mjs"],
     env: { TEST_SCALE: "full" },
     testTimeout: 3_600_000,

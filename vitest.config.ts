@@ -2,13 +2,11 @@ import { availableParallelism } from "node:os";
 import { defineConfig } from "vitest/config";
 import type { ProjectConfig } from "vitest/node";
 import { patternsOfPart } from "./tools/integration-parts.mjs";
-import { nativeSources } from "./tools/native-sources.mjs";
-import { laneExceptions, PROJECT_FILES } from "./tools/test-lanes.js";
+import { laneExceptions, PROJECT_FILES } from "./tools/test-lanes.ts";
 import { RecordedSequencer } from "./tools/test-sequencer.mjs";
 
-/** Coverage and watch mode need the sources in Vite's module graph. */
-const isPlainRun = process.argv.includes("run") && !process.argv.includes("--coverage");
-const plugins = isPlainRun ? [await nativeSources(import.meta.dirname)] : [];
+/** Node.js runs the sources. Vite's module runner would turn each use of an import into a call. */
+const NATIVE_MODULES = { viteModuleRunner: false, nodeLoader: false };
 
 const COMMON: ProjectConfig = {
   setupFiles: ["test/harness/file-setup.ts", "test/harness/print-logs.ts"],
@@ -16,7 +14,7 @@ const COMMON: ProjectConfig = {
   testTimeout: 300_000,
   hookTimeout: 300_000,
   expect: { poll: { timeout: 60_000 } },
-  server: { deps: { external: [/\/dist\//] } },
+  experimental: NATIVE_MODULES,
   // Files share a worker process and its module cache, so they must restore global state. Starting
   // a process and importing the sources costs more than most files take to run.
   isolate: false,
@@ -25,7 +23,6 @@ const COMMON: ProjectConfig = {
 };
 
 const project = (name: keyof typeof PROJECT_FILES, options: ProjectConfig = {}) => ({
-  plugins,
   test: { ...COMMON, name, include: PROJECT_FILES[name], ...options },
 });
 
@@ -90,6 +87,7 @@ export default defineConfig({
   test: {
     // By default vitest leaves one core unused, which halves the throughput on two cores.
     maxWorkers: availableParallelism(),
+    experimental: NATIVE_MODULES,
     globalSetup: "test/harness/global-setup.ts",
     sequence: { sequencer: RecordedSequencer },
     reporters: ["default", "./tools/summary-reporter.mjs"],

@@ -4,6 +4,7 @@ import { defineConfig } from "vitest/config";
 export default defineConfig({
   test: {
     include: ["test/installed/*.test.ts", "test/integration/tutorial-docs.test.ts"],
+    experimental: { viteModuleRunner: false, nodeLoader: false },
     reporters: ["default", "./tools/summary-reporter.mjs"],
     expect: { poll: { timeout: 60_000 } },
     testTimeout: 600_000,

@@ -1,11 +1,11 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { ProcessGauges } from "../pkg/admin/monitoring/process-gauges.js";
-import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
-import { testDirectory } from "../test/harness/access.js";
-import { issueCertificate, makeAuthority } from "../test/harness/certificates.js";
-import { withFilesChecked } from "./check-files.js";
+import { ProcessGauges } from "../pkg/admin/monitoring/process-gauges.ts";
+import { loadSettings } from "../pkg/wiring/settings/load-settings.ts";
+import { testDirectory } from "../test/harness/access.ts";
+import { issueCertificate, makeAuthority } from "../test/harness/certificates.ts";
+import { withFilesChecked } from "./check-files.ts";
 
 const DAY_MS = 86_400_000;
 const lasting = (days: number) => ({ notAfterDate: new Date(Date.now() + days * DAY_MS) });

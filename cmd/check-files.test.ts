@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ConfigError, renderProblems } from "../pkg/config/index.js";
-import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
-import { withFilesChecked } from "./check-files.js";
+import { ConfigError, renderProblems } from "../pkg/config/index.ts";
+import { loadSettings } from "../pkg/wiring/settings/load-settings.ts";
+import { withFilesChecked } from "./check-files.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "check-files-"));
 const DAY_MS = 86_400_000;

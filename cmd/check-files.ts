@@ -1,23 +1,23 @@
 import { createPrivateKey, type KeyObject, type X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import { parseTokens } from "../pkg/admin/auth/authentication.js";
-import { messageOf } from "../pkg/base/message-of.js";
+import { parseTokens } from "../pkg/admin/auth/authentication.ts";
+import { messageOf } from "../pkg/base/message-of.ts";
 import {
   ConfigError,
   type LoadedConfig,
   type Problem,
   SECRET_BYTES_MIN,
   type SettingName,
-} from "../pkg/config/index.js";
-import { readText } from "../pkg/config/read-text.js";
+} from "../pkg/config/index.ts";
+import { readText } from "../pkg/config/read-text.ts";
 import {
   expiryOf,
   issuersOf,
   type Purpose,
   servesPurpose,
   toCertificates,
-} from "../pkg/runtime/node/certificates.js";
+} from "../pkg/runtime/node/certificates.ts";
 
 const DAY_MS = 86_400_000;
 /** Warn about certificates that expire within this many days. */

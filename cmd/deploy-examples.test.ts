@@ -1,8 +1,8 @@
 import path from "node:path";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { formatHostPort } from "../pkg/config/index.js";
-import { loadSettings } from "../pkg/wiring/settings/load-settings.js";
+import { formatHostPort } from "../pkg/config/index.ts";
+import { loadSettings } from "../pkg/wiring/settings/load-settings.ts";
 import {
   CONTAINER,
   composeNodes,
@@ -13,7 +13,7 @@ import {
   read,
   STATEFUL_SET,
   TLS_CONTAINER,
-} from "../test/support/deploy-examples.js";
+} from "../test/support/deploy-examples.ts";
 
 describe("examples/deploy", () => {
   it.each([

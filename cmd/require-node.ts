@@ -1,5 +1,5 @@
-import { isSupportedNode, NODE_MIN } from "../pkg/runtime/node/node-version.js";
-import { EXIT } from "./exit-codes.js";
+import { isSupportedNode, NODE_MIN } from "../pkg/runtime/node/node-version.ts";
+import { EXIT } from "./exit-codes.ts";
 
 /**
  * Ends the process on an older Node.js, with the exit code after which a service is not restarted.

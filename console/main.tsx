@@ -3,10 +3,10 @@
  * served it. All data is rendered as text nodes; the content security policy forbids HTML sinks.
  */
 import { render } from "preact";
-import { App } from "./app/app.js";
-import { applyStoredTheme } from "./app/theme.js";
-import { escapeRenderedText } from "./ui/printable-view.js";
-import { ignoreRepeatedActivation } from "./ui/single-activation.js";
+import { App } from "./app/app.tsx";
+import { applyStoredTheme } from "./app/theme.ts";
+import { escapeRenderedText } from "./ui/printable-view.ts";
+import { ignoreRepeatedActivation } from "./ui/single-activation.ts";
 
 escapeRenderedText();
 ignoreRepeatedActivation();

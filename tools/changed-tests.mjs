@@ -40,8 +40,8 @@ const PROGRAMS = ["cmd/", "docs.test.ts", ...under("test/integration", "cli/ ope
 /** Every test runs through these, or on their output. */
 const SHARED = [
   "cmd/testing/launcher/",
-  ...under("tools", "run.mjs bundle.mjs common-js.mjs load-on-demand.mjs native-sources.mjs"),
-  ...under("tools", "precompile/ programs.mjs"),
+  ...under("tools", "run.mjs bundle.mjs common-js.mjs load-on-demand.mjs programs.mjs"),
+  ...under("tools", "build-library.mjs merge-chunks.mjs"),
 ];
 
 /**

@@ -19,7 +19,6 @@ import { INTEGRATION_PARTS } from "./integration-parts.mjs";
  * @property {string[]} [files] - the tests or programs of a step that is not divisible. It runs
  *   whole after a change that selects one of them
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
- * @property {Step} [abridged] - replaces it if one machine runs every step for every file
  */
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
@@ -43,16 +42,12 @@ const slowTests = (name, ...flags) => ({
   isDivisible: true,
 });
 
-const serverTests = (name) => ({
-  ...slowTests(name, MORE_WORKERS),
-  environment: { TEST_PRECOMPILED: "1" },
-});
+const serverTests = (name) => slowTests(name, MORE_WORKERS);
 
 const integrationPart = (whole, part) => ({
   ...whole,
   name: `${whole.name}/${part}`,
   environment: { ...whole.environment, INTEGRATION_PART: part },
-  abridged: undefined,
 });
 
 const installed = (name, args, files = ["tools/try-package.mjs"]) => ({
@@ -61,7 +56,6 @@ const installed = (name, args, files = ["tools/try-package.mjs"]) => ({
   files,
 });
 
-const INTEGRATION = serverTests("integration");
 const TUTORIAL = ["modes", "failover"].map((name) => `test/installed/tutorial-${name}.test.ts`);
 const FRAMEWORKS = ["test/installed/frameworks.test.ts"];
 const CLIENTS = ["test/chaos/clients.test.ts"];
@@ -75,9 +69,11 @@ export const CHECK_STEPS = [
   serverTests("scenario"),
   serverTests("guarantees"),
   serverTests("compat"),
-  { ...INTEGRATION, abridged: integrationPart(INTEGRATION, "abridged") },
+  serverTests("integration"),
   slowTests("unit"),
   { ...slowTests("simulation"), isBackground: true },
+  chaosStep("responses", { ROUNDS: 1, only: "raft" }),
+  chaosStep("raft-leader-kill", { ROUNDS: 3, only: "default timings" }),
 ];
 
 /** Instrumenting all tests takes longer than CI, so the short run measures only these packages. */
@@ -106,7 +102,7 @@ export function releaseSteps(root, isFull, isScheduled = false) {
   const times = { name: "times", command: "run times -- --verify", isAlwaysAffected: true };
   return [
     ...(isScheduled ? [] : [times]),
-    ...CHECK_STEPS.filter(({ name }) => name !== "package")
+    ...CHECK_STEPS.filter(({ name }) => name !== "package" && !name.startsWith("chaos/"))
       .map(atScale)
       .flatMap((step) => (step.name === "integration" ? integrationSteps(step) : [step])),
     atScale(serverTests("scenario-threads")),
@@ -139,17 +135,18 @@ function chaosSteps(root, sizes) {
   const names = readdirSync(path.join(root, "test/chaos"), { recursive: true })
     .flatMap((file) => /^(.*)\.test\.ts$/.exec(file)?.[1] ?? [])
     .sort();
-  return names.map((name) => {
-    const { only, ...counts } = sizes[name] ?? {};
-    const variables = Object.entries(counts).map(([key, count]) => [`CHAOS_${key}`, `${count}`]);
-    return {
-      name: `chaos/${name}`,
-      command: "run chaos",
-      flags: [`test/chaos/${name}.test.ts`, ...(only ? ["-t", only] : [])],
-      files: [`test/chaos/${name}.test.ts`],
-      filterReason: "a further chaos case: needs release-check --full",
-      environment: Object.fromEntries(variables),
-      isExclusive: true,
-    };
-  });
+  return names.map((name) => chaosStep(name, sizes[name] ?? {}));
+}
+
+function chaosStep(name, { only, ...counts }) {
+  const variables = Object.entries(counts).map(([key, count]) => [`CHAOS_${key}`, `${count}`]);
+  return {
+    name: `chaos/${name}`,
+    command: "run chaos",
+    flags: [`test/chaos/${name}.test.ts`, ...(only ? ["-t", only] : [])],
+    files: [`test/chaos/${name}.test.ts`],
+    filterReason: "a further chaos case: needs release-check --full",
+    environment: Object.fromEntries(variables),
+    isExclusive: true,
+  };
 }

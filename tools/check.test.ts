@@ -2,12 +2,12 @@ import { execFileSync } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, vi } from "vitest";
-import { testDirectory } from "../test/harness/access.js";
-import { requires } from "../test/harness/prerequisites.js";
+import { testDirectory } from "../test/harness/access.ts";
+import { requires } from "../test/harness/prerequisites.ts";
 import { toolScript } from "./programs.mjs";
 import { copyCheckout } from "./temporary-checkout.mjs";
 import { readTimes, recordedTimes, timesCommand, writeTimes } from "./test-times.mjs";
-import { ROOT } from "./tidy/sources.js";
+import { ROOT } from "./tidy/sources.ts";
 
 const { check } = await import(path.join(ROOT, "tools/check.mjs"));
 

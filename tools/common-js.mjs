@@ -50,6 +50,12 @@ const forwardSimulator = {
   setup: ({ onLoad }) => onLoad({ filter: /run-seed\.ts$/ }, () => ({ contents: SIMULATOR })),
 };
 
+const useBuiltServer = {
+  name: "use-built-server",
+  setup: ({ onResolve }) =>
+    onResolve({ filter: /serve-node\.ts$/ }, () => ({ path: "./serve-node.js", external: true })),
+};
+
 /**
  * The front of the testing entry point stays inside the sandbox, because the simulator must replace
  * the clock of the test's own realm. The link gate is CommonJS for `node --require`.
@@ -75,8 +81,8 @@ export function buildCommonJs(dist, root) {
     format: "cjs",
     platform: "node",
     target: "node26",
-    external: ["./node-loader.cjs", "./serve-node.js"],
-    plugins: [forwardSimulator],
+    external: ["./node-loader.cjs"],
+    plugins: [forwardSimulator, useBuiltServer],
     banner: { js: 'const ownUrl = require("node:url").pathToFileURL(__filename).href;' },
     define: { "import.meta.url": "ownUrl" },
     metafile: true,

@@ -1,11 +1,11 @@
-// An esbuild plugin that leaves packages unbundled and loads each with `require` at first use.
+// Rolldown plugins that keep code from being loaded before its first use.
 import { createRequire } from "node:module";
 
-const NAMESPACE = "load-on-demand";
+const PREFIX = "\0load-on-demand:";
 /** The one package that is imported by its default export, a class. */
 const CLASS_PACKAGE = "better-sqlite3";
 const LAZY_CLASS = `const load = () => require("${CLASS_PACKAGE}");
-export default new Proxy(function () {}, {
+export default /* @__PURE__ */ new Proxy(function () {}, {
   construct: (_, args) => new (load())(...args),
   get: (_, name) => load()[name],
 });`;
@@ -17,25 +17,56 @@ export default new Proxy(function () {}, {
 export const TRACED_FILE = "on-demand.cjs";
 export const tracedText = (packages) => packages.map((name) => `require("${name}");\n`).join("");
 
+const exportsOf = (name) => Object.keys(createRequire(import.meta.url)(name));
+
+/** Replaces the imports of `names` with the module that `sourceOf` returns. */
+const replacing = (names, sourceOf) => ({
+  name: `replace ${names}`,
+  resolveId: {
+    filter: { id: new RegExp(`^(${names.join("|")})$`) },
+    handler: (id, importer) => (importer.startsWith(PREFIX) ? false : PREFIX + id),
+  },
+  load: {
+    filter: { id: new RegExp(`:(${names.join("|")})$`) },
+    handler: (id) => sourceOf(id.slice(PREFIX.length)),
+  },
+});
+
 /**
  * A static import would load the package at every start. It would also break applications bundled
  * as ES modules, in which a bundled CommonJS package cannot `require` Node's modules.
  * @param {readonly string[]} packages - CommonJS packages
  */
-export const loadOnDemand = (packages) => ({
-  name: NAMESPACE,
-  setup({ onResolve, onLoad }) {
-    onResolve({ filter: new RegExp(`^(${packages.join("|")})$`) }, ({ path, namespace }) =>
-      namespace === NAMESPACE ? { path, external: true } : { path, namespace: NAMESPACE },
+export const loadOnDemand = (packages) =>
+  replacing(packages, (name) => {
+    if (name === CLASS_PACKAGE) return LAZY_CLASS;
+    const getters = exportsOf(name).map(
+      (key) => `get ${key}() { return (loaded ??= require("${name}")).${key}; }`,
     );
-    onResolve({ filter: /^\.\//, namespace: NAMESPACE }, () => ({ external: true }));
-    onLoad({ filter: /.*/, namespace: NAMESPACE }, ({ path }) => {
-      if (path === CLASS_PACKAGE) return { contents: LAZY_CLASS };
-      const getters = Object.keys(createRequire(import.meta.url)(path)).map(
-        (name) => `get ${name}() { return (loaded ??= require("${path}")).${name}; }`,
-      );
-      const neverCalled = `trace: () => import("./${TRACED_FILE}")`;
-      return { contents: `let loaded; module.exports = { ${[...getters, neverCalled]} };` };
-    });
-  },
-});
+    const neverCalled = `trace: () => import("./${TRACED_FILE}")`;
+    return `let loaded; module.exports = { ${[...getters, neverCalled]} };`;
+  });
+
+/**
+ * An `import` of one of Node's modules evaluates all its lazy exports: `node:http` then loads the
+ * whole of `fetch`. This reads only those in use, unless a source imports `* as` the module. They do
+ * not follow `syncBuiltinESMExports`.
+ * @param {readonly string[]} modules - with the prefix `node:`
+ */
+export const usedExportsOnly = (modules) => {
+  const plugin = replacing(modules, (name) => {
+    const read = `const read = (key) => process.getBuiltinModule("${name}")[key];`;
+    const named = exportsOf(name).map(
+      (key) => `export const ${key} = /* @__PURE__ */ read("${key}");`,
+    );
+    const whole = `export default /* @__PURE__ */ process.getBuiltinModule("${name}");`;
+    return [read, ...named, whole].join("\n");
+  });
+  const { filter, handler } = plugin.resolveId;
+  const ofImports = (id, importer, { kind }) =>
+    kind === "import-statement" ? handler(id, importer) : null;
+  return { ...plugin, resolveId: { filter, handler: ofImports } };
+};
+
+/** Replaces packages that bundled ones import for features that are never used. */
+export const omitted = (packages) => replacing(packages, () => "module.exports = {};");

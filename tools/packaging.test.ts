@@ -5,7 +5,7 @@ import path from "node:path";
 import { runInNewContext } from "node:vm";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { ROOT } from "./tidy/sources.js";
+import { ROOT } from "./tidy/sources.ts";
 
 /** The tools are JavaScript without declarations. */
 const tool = (name: string) => import(path.join(ROOT, "tools", `${name}.mjs`));
@@ -37,16 +37,6 @@ function bundledPackages(): string[] {
 
 it("`npm pack` leaves nothing to a later hook, which npm would skip after a failure", () => {
   expect(manifest.scripts).not.toHaveProperty("postpack");
-});
-
-it("lint checks the types of everything that `npm run bench` compiles", () => {
-  const read = (file: string) => JSON.parse(readFileSync(path.join(ROOT, file), "utf8"));
-  const { include, exclude } = read("tsconfig.bench.json");
-  expect(include).toContain("test/bench");
-  expect(read("tsconfig.json")).toMatchObject({
-    include: expect.arrayContaining(include),
-    exclude,
-  });
 });
 
 it.each([

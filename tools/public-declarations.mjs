@@ -1,5 +1,5 @@
 // Reduces the emitted declarations to those that the published entry points refer to.
-import { readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { globSync, readdirSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 
 const NAMED = /^(import|export)( type)? \{([^}]*)\} from "(\.[^"]*)";$/gm;
@@ -39,6 +39,18 @@ function withDirectImports(file) {
       return lines.join("\n");
     },
   );
+}
+
+/** The compiler keeps the sources' `.ts` specifiers, which name no published file. */
+export function useJavaScriptSpecifiers(folder) {
+  for (const name of globSync("**/*.d.ts", { cwd: folder })) {
+    const file = path.join(folder, name);
+    const text = readFileSync(file, "utf8");
+    writeFileSync(
+      file,
+      text.replace(RELATIVE, (reference) => reference.replace(/\.ts"$/, '.js"')),
+    );
+  }
 }
 
 /** The compiler indents by four spaces, which add up in the package. */

@@ -1,15 +1,7 @@
 // The entry point of every npm script: installs and builds if needed, then runs the command.
 // usage: node tools/run.mjs COMMAND [arguments]
 import { spawnSync } from "node:child_process";
-import {
-  existsSync,
-  mkdirSync,
-  readdirSync,
-  readFileSync,
-  statSync,
-  symlinkSync,
-  writeFileSync,
-} from "node:fs";
+import { existsSync, readdirSync, readFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
 import { check } from "./check.mjs";
@@ -17,7 +9,7 @@ import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
 import { writeDriverTypes } from "./driver-types.mjs";
 import { copiedTypesWithNotice } from "./licenses.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
-import { keepPublicDeclarations } from "./public-declarations.mjs";
+import { keepPublicDeclarations, useJavaScriptSpecifiers } from "./public-declarations.mjs";
 import { temporaryCheckout } from "./temporary-checkout.mjs";
 import { timesCommand } from "./test-times.mjs";
 
@@ -76,13 +68,14 @@ function install() {
   runQuietly(...npmCommand(["ci", "--no-audit", "--no-fund"]));
 }
 
+const BUILDERS = ["bundle", "build-library", "common-js", "load-on-demand", "merge-chunks"];
 const BUILT = ["pkg", "cmd", "console", "examples", "test/contract", "test/harness"];
 
 /** Rebuilds the bundles if a source is newer. Types are checked by `lint`, not here. */
 async function build() {
   const sources = [
     ...BUILT.map((folder) => newestMs(at(folder))),
-    ...["bundle", "common-js", "load-on-demand"].map((name) => modifiedMs(at(`tools/${name}.mjs`))),
+    ...BUILDERS.map((name) => modifiedMs(at(`tools/${name}.mjs`))),
     modifiedMs(at("package-lock.json")),
     modifiedMs(at("test/support/sqlite/driver-bundle.ts")),
   ];
@@ -96,6 +89,7 @@ async function build() {
 /** Emits the type declarations of the published entry points. Only packaging needs them. */
 function buildTypes() {
   runQuietly(process.execPath, [toolScript(root, "tsc"), "-p", "tsconfig.build.json", "--noCheck"]);
+  useJavaScriptSpecifiers(at("dist/types"));
   const folder = at("dist/types/pkg/storage/sqlite");
   const user = path.join(folder, "connection.d.ts");
   const text = readFileSync(user, "utf8");
@@ -121,10 +115,10 @@ function buildTypes() {
   );
 }
 
-/** Runs a built program in this process, so that it receives the signals and sets the exit code. */
-async function runBuilt(file, args) {
-  process.argv = [process.execPath, at("dist", file), ...args];
-  await import(pathToFileURL(at("dist", file)).href);
+/** Runs a program in this process, so that it receives the signals and sets the exit code. */
+async function runProgram(file, args) {
+  process.argv = [process.execPath, at(file), ...args];
+  await import(pathToFileURL(at(file)).href);
 }
 
 const runTool = (name, args, environment) =>
@@ -140,17 +134,17 @@ const analyze = (name, args) =>
 const vitest = (...args) => runTool("vitest", ["run", ...args]);
 const testLane = (lane, args) => runTool("vitest", ["run", ...args], { LANE: lane });
 
-/** Tools that use the launcher are imported on demand, because it exists only after the build. */
+/** Tools that need a dependency are imported on demand, after the installation. */
 const COMMANDS = {
   build: async () => {},
   pack: async () => buildTypes(),
   prepare: async () => {
     if (isGitInstall) buildTypes();
   },
-  start: (args) => runBuilt("cmd/nornicd/main.js", args),
-  cluster: (args) => runBuilt("cmd/nornic-replication/main.js", ["cluster", ...args]),
-  nornicctl: (args) => runBuilt("cmd/nornicctl/main.js", args),
-  "example:world": (args) => runBuilt("examples/world/main.js", args),
+  start: (args) => runProgram("dist/cmd/nornicd/main.js", args),
+  cluster: (args) => runProgram("dist/cmd/nornic-replication/main.js", ["cluster", ...args]),
+  nornicctl: (args) => runProgram("dist/cmd/nornicctl/main.js", args),
+  "example:world": (args) => runProgram("dist/examples/world/main.js", args),
   test: async (args) => testLane(...laneOf(args)),
   slow: async (args) => testLane("slow", args),
   check: (args) => runSteps(CHECK_STEPS, args, "dist/check"),
@@ -185,40 +179,17 @@ const COMMANDS = {
     const { tryPackage } = await import("./try-package.mjs");
     process.exit(await tryPackage(root, args));
   },
-  bench: (args) => runBench(args),
+  bench: (args) => runProgram("test/bench/main.ts", args),
   simulate: async (args) => runSimulation(args),
   scenario: async (args) => runScenarios(args),
-  schedules: (args) => runChecker("schedules", "test/support/schedules/main.ts", args),
-  slowness: (args) => runChecker("slowness", "test/simulation/slowness/main.ts", args),
-  accidents: (args) => runChecker("accidents", "test/simulation/accidents/main.ts", args),
+  schedules: (args) => runProgram("test/support/schedules/main.ts", args),
+  slowness: (args) => runProgram("test/simulation/slowness/main.ts", args),
+  accidents: (args) => runProgram("test/simulation/accidents/main.ts", args),
   chaos: async (args) => vitest("--config", "vitest.chaos.config.ts", ...args),
 };
 
 async function runSteps(steps, args, results, openWorkspace) {
   process.exitCode = await check(steps, args, { root, results: at(results), openWorkspace });
-}
-
-async function runBench(args) {
-  runTool("native-tsc", ["-p", "tsconfig.bench.json"]);
-  // The examples import this package by name, which resolves against the copied manifest.
-  const link = at("dist/bench/dist/lib");
-  mkdirSync(at("dist/bench/dist"), { recursive: true });
-  if (!existsSync(link)) symlinkSync("../../lib", link, "junction");
-  await runBuilt("bench/test/bench/main.js", args);
-}
-
-/** Bundled on demand, to keep test code and the database drivers out of the regular build. */
-async function runChecker(name, entry, args) {
-  const esbuild = await import("esbuild");
-  await esbuild.build({
-    entryPoints: [at(entry)],
-    outfile: at(`dist/lib/own-${name}.js`),
-    bundle: true,
-    packages: "external",
-    format: "esm",
-    platform: "node",
-  });
-  await runBuilt(`lib/own-${name}.js`, args);
 }
 
 /** usage: simulate [--seed N] [--count M] [test file filter] */

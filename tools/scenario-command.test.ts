@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
 import { run } from "./programs.mjs";
-import { ROOT } from "./tidy/sources.js";
+import { ROOT } from "./tidy/sources.ts";
 
 it("`npm run scenario` prints each scenario of the named suite once, and nothing else", () => {
   const env = { ...process.env, LANE: undefined, TEST_SKIPS: "", NO_COLOR: "1" };

@@ -17,7 +17,7 @@ const keyOf = (file) => (file.endsWith(".ts") ? file : path.posix.basename(file)
 function referencedKey(user, reference) {
   const isRelative = reference.startsWith(".") || !reference.includes("/");
   const file = isRelative ? path.posix.join(path.posix.dirname(user), reference) : reference;
-  return keyOf(file.replace(/\.js$/, ".ts"));
+  return keyOf(file);
 }
 
 function readUsers(root) {

@@ -1,16 +1,16 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { testDirectory } from "../test/harness/access.js";
-import { REPETITIONS } from "../test/harness/repetitions.js";
-import { repetitionsAmong } from "../test/harness/skip-repetitions.js";
+import { testDirectory } from "../test/harness/access.ts";
+import { REPETITIONS } from "../test/harness/repetitions.ts";
+import { repetitionsAmong } from "../test/harness/skip-repetitions.ts";
 import { AREAS, filtersFor, LIBRARY } from "./changed-tests.mjs";
 import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
-import { INTEGRATION_PARTS, LONG_FILES } from "./integration-parts.mjs";
+import { INTEGRATION_PARTS } from "./integration-parts.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
 import { balancedShards } from "./test-times.mjs";
-import { ROOT, readSources } from "./tidy/sources.js";
+import { ROOT, readSources } from "./tidy/sources.ts";
 
 const FILES = readSources(["pkg", "cmd", "console", "tools", "test"], /\.test\.ts$/).map(
   (source) => source.path,
@@ -46,20 +46,13 @@ describe("shards", () => {
   });
 });
 
-describe("the long integration files", () => {
-  const partsOf = (steps, ...args: string[]) =>
-    selectSteps(steps, args, ROOT).steps.flatMap(({ name, environment }) =>
-      name.startsWith("integration") ? (environment.INTEGRATION_PART ?? "all") : [],
+it("both checks run every integration file", () => {
+  const partsOf = (steps) =>
+    selectSteps(steps, [], ROOT).steps.flatMap(({ name, environment }) =>
+      name.startsWith("integration") ? (environment?.INTEGRATION_PART ?? "all") : [],
     );
-
-  it("exist", () => expect(LONG_FILES.filter((file) => !FILES.includes(file))).toEqual([]));
-
-  it("are omitted only by a whole check on one machine", () => {
-    expect(partsOf(CHECK_STEPS)).toEqual(["abridged"]);
-    expect(partsOf(CHECK_STEPS, "integration")).toEqual(["all"]);
-    expect(partsOf(CHECK_STEPS, "--shard=1/4")).toEqual(["all"]);
-    expect(partsOf(releaseSteps(ROOT, false))).toEqual(INTEGRATION_PARTS);
-  });
+  expect(partsOf(CHECK_STEPS)).toEqual(["all"]);
+  expect(partsOf(releaseSteps(ROOT, false))).toEqual(INTEGRATION_PARTS);
 });
 
 describe("a change", () => {
@@ -107,16 +100,16 @@ describe("a change", () => {
   describe("of shared test code", () => {
     const checkout = {
       "vitest.config.ts": 'setupFiles: ["test/harness/setup.ts"]',
-      "test/harness/setup.ts": 'import "./global.js";',
+      "test/harness/setup.ts": 'import "./global.ts";',
       "test/harness/global.ts": "",
-      "test/harness/cluster.ts": 'import "../support/model.js"; new URL("./node.mjs", url);',
+      "test/harness/cluster.ts": 'import "../support/model.ts"; new URL("./node.mjs", url);',
       "test/harness/node.mjs": "",
       "test/support/model.ts": "",
       "test/support/computed.json": "",
-      "test/a/cluster.test.ts": 'import "../harness/cluster.js"; import "../harness/global.js";',
+      "test/a/cluster.test.ts": 'import "../harness/cluster.ts"; import "../harness/global.ts";',
       "test/a/model.ts": "",
-      "test/a/other.test.ts": 'import "./model.js"; read("docs/page.md");',
-      "pkg/b/unit.test.ts": 'import {\n  x,\n} from "../../test/support/model.js";',
+      "test/a/other.test.ts": 'import "./model.ts"; read("docs/page.md");',
+      "pkg/b/unit.test.ts": 'import {\n  x,\n} from "../../test/support/model.ts";',
     };
     function filtersOf(file: string) {
       const root = testDirectory();

@@ -11,7 +11,7 @@ import { connect } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { freePorts } from "../dist/lib/own-launcher.js";
+import { freePorts } from "../cmd/testing/launcher/index.ts";
 import { link } from "./try-programs.mjs";
 
 const PACKAGE = "node_modules/nornic-replication";

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LocalCluster, loopbackAddresses } from "../dist/lib/own-launcher.js";
+import { LocalCluster, loopbackAddresses } from "../cmd/testing/launcher/index.ts";
 
 export const MODES = ["standalone", "ha_standby", "raft", "multi_region"];
 

@@ -3,7 +3,7 @@
 import assert from "node:assert/strict";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { LocalCluster, loopbackAddresses } from "../dist/lib/own-launcher.js";
+import { LocalCluster, loopbackAddresses } from "../cmd/testing/launcher/index.ts";
 import { frontEndNode, survivesLeaderKill } from "./try-front-end.mjs";
 import { link, outputOf } from "./try-programs.mjs";
 

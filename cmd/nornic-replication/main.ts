@@ -1,8 +1,8 @@
 #!/usr/bin/env node
 /** Each subcommand is loaded on demand, so that `run` loads none of the development tools. */
 
-import { EXIT } from "../exit-codes.js";
-import { requireSupportedNode } from "../require-node.js";
+import { EXIT } from "../exit-codes.ts";
+import { requireSupportedNode } from "../require-node.ts";
 
 const HELP = `usage: nornic-replication run [options] -- COMMAND…
        nornic-replication cluster [options] [SCRIPT]
@@ -34,11 +34,11 @@ or nornicd.
 /** @returns the exit code */
 async function dispatch(args: readonly string[]): Promise<number> {
   const [name = "-", ...rest] = args;
-  if (name === "run") return (await import("../run/command.js")).runCommand(rest);
+  if (name === "run") return (await import("../run/command.ts")).runCommand(rest);
   if (name === "cluster")
-    return (await import("../testing/cluster/command.js")).clusterCommand(rest);
+    return (await import("../testing/cluster/command.ts")).clusterCommand(rest);
   if (name.startsWith("-"))
-    return (await import("../testing/server-command.js")).serverCommand(args, HELP);
+    return (await import("../testing/server-command.ts")).serverCommand(args, HELP);
   process.stderr.write(
     `nornic-replication: Unknown subcommand ${JSON.stringify(name)}: expected run or cluster; see --help\n`,
   );

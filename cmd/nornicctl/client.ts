@@ -1,29 +1,29 @@
 import { existsSync } from "node:fs";
-import { once, stringifyJson } from "../../pkg/base/index.js";
-import { messageOf } from "../../pkg/base/message-of.js";
-import { printable } from "../../pkg/base/printable.js";
-import { sh } from "../../pkg/base/shell.js";
-import { readText } from "../../pkg/config/read-text.js";
-import { FILES_DATA_DIR } from "../../pkg/data-dir/layout.js";
-import { isTransientCode } from "../../pkg/replication/errors.js";
+import { once, stringifyJson } from "../../pkg/base/index.ts";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { printable } from "../../pkg/base/printable.ts";
+import { sh } from "../../pkg/base/shell.ts";
+import { readText } from "../../pkg/config/read-text.ts";
+import { FILES_DATA_DIR } from "../../pkg/data-dir/layout.ts";
+import { isTransientCode } from "../../pkg/replication/errors.ts";
 import {
   ADMIN_COMMANDS,
   type AdminArgs,
   type RoutedAction,
   routesOf,
-} from "../../pkg/replication/requests.js";
-import { connectionReason } from "../../pkg/runtime/node/system-error.js";
-import { EXIT } from "../exit-codes.js";
+} from "../../pkg/replication/requests.ts";
+import { connectionReason } from "../../pkg/runtime/node/system-error.ts";
+import { EXIT } from "../exit-codes.ts";
 import {
   DEFAULT_ENDPOINT,
   type Endpoint,
   type LocalOptions,
   parseEndpoints,
   SOCKET_SCHEME,
-} from "./endpoint.js";
-import { Failure } from "./failure.js";
-import { type RequestOptions, requestAt } from "./http-request.js";
-import { pathSegment } from "./path-segment.js";
+} from "./endpoint.ts";
+import { Failure } from "./failure.ts";
+import { type RequestOptions, requestAt } from "./http-request.ts";
+import { pathSegment } from "./path-segment.ts";
 
 /** Default request timeout; after it the node counts as unreachable. */
 const REQUEST_TIMEOUT_MS = 10_000;
@@ -79,7 +79,7 @@ export class Client {
     this.#endpoints = parseEndpoints(options.endpoint ?? env.NORNICDB_ENDPOINT ?? DEFAULT_ENDPOINT);
     this.#locate = once(async () => {
       if (!namesLocalNode(options, env)) return;
-      const local = await (await import("./local-node.js")).localEndpoint(options, env);
+      const local = await (await import("./local-node.ts")).localEndpoint(options, env);
       if (local !== undefined) this.#endpoints = parseEndpoints(local);
     });
     const token = options.token ?? env.NORNICDB_TOKEN;

@@ -1,4 +1,4 @@
-import { type Failure, usageError } from "./failure.js";
+import { type Failure, usageError } from "./failure.ts";
 
 export const DEFAULT_PORT = 7474;
 export const DEFAULT_ENDPOINT = `http://127.0.0.1:${DEFAULT_PORT}`;

@@ -1,21 +1,21 @@
-import { messageOf } from "../../pkg/base/message-of.js";
-import { ConfigError, renderProblems } from "../../pkg/config/problem.js";
-import { type DatabaseError, TransferError } from "../../pkg/database/transfer/errors.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import { LogError, StateMachineError } from "../../pkg/replication/ports/index.js";
-import { EXIT, type ExitCode } from "../exit-codes.js";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { ConfigError, renderProblems } from "../../pkg/config/problem.ts";
+import { type DatabaseError, TransferError } from "../../pkg/database/transfer/errors.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import { LogError, StateMachineError } from "../../pkg/replication/ports/index.ts";
+import { EXIT, type ExitCode } from "../exit-codes.ts";
 
 /** A failed subcommand: exit code, stable error code, cause and next step. */
 export class Failure extends Error {
+  readonly exit: ExitCode;
+  readonly code: string;
+  readonly next: string;
   override readonly name = "Failure";
-  constructor(
-    readonly exit: ExitCode,
-    readonly code: string,
-    message: string,
-    readonly next: string,
-    options?: ErrorOptions,
-  ) {
+  constructor(exit: ExitCode, code: string, message: string, next: string, options?: ErrorOptions) {
     super(message, options);
+    this.exit = exit;
+    this.code = code;
+    this.next = next;
   }
 
   withMessage(message: string): Failure {

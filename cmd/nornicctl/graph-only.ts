@@ -1,6 +1,6 @@
-import { EXIT } from "../exit-codes.js";
-import type { Json } from "./client.js";
-import { Failure } from "./failure.js";
+import { EXIT } from "../exit-codes.ts";
+import type { Json } from "./client.ts";
+import { Failure } from "./failure.ts";
 
 /**
  * Refuses a command of the graph database on a node with another kind of state.

@@ -1,7 +1,7 @@
-import type { Health } from "../../pkg/replication/health-types.js";
-import type { HealthProblem } from "../../pkg/replication/problem.js";
-import type { Json } from "./client.js";
-import { list, show } from "./response-fields.js";
+import type { Health } from "../../pkg/replication/health-types.ts";
+import type { HealthProblem } from "../../pkg/replication/problem.ts";
+import type { Json } from "./client.ts";
+import { list, show } from "./response-fields.ts";
 
 /** Converts the `replication` object of `/health`. */
 export function ownReport(health: Json): Partial<Health> {

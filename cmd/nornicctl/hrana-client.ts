@@ -1,8 +1,8 @@
-import { EXIT } from "../exit-codes.js";
-import { Client, type ClientOptions, type Json } from "./client.js";
-import { SOCKET_SCHEME } from "./endpoint.js";
-import { Failure } from "./failure.js";
-import type { Io } from "./io.js";
+import { EXIT } from "../exit-codes.ts";
+import { Client, type ClientOptions, type Json } from "./client.ts";
+import { SOCKET_SCHEME } from "./endpoint.ts";
+import { Failure } from "./failure.ts";
+import type { Io } from "./io.ts";
 
 export function requireNamedDatabase(client: Client, discovery: Json): void {
   if (discovery.files_only !== true) return;

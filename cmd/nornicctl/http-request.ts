@@ -1,9 +1,9 @@
-import * as http from "node:http";
-import * as https from "node:https";
+import http from "node:http";
+import https from "node:https";
 import type { Socket } from "node:net";
 import { Readable } from "node:stream";
 import { checkServerIdentity, type PeerCertificate } from "node:tls";
-import type { Endpoint } from "./endpoint.js";
+import type { Endpoint } from "./endpoint.ts";
 
 export interface RequestOptions {
   readonly method?: "GET" | "POST" | "PATCH" | "DELETE";
@@ -34,7 +34,7 @@ export async function requestAt(
 ): Promise<Response> {
   const target = new URL(path.slice(1), url);
   if (socketPath === undefined) return request(target, options);
-  const { connectLocal } = await import("../../pkg/runtime/node/local-socket.js");
+  const { connectLocal } = await import("../../pkg/runtime/node/local-socket.ts");
   return request(target, options, await connectLocal(socketPath));
 }
 

@@ -1,7 +1,7 @@
 import { once } from "node:events";
 import type { ReadStream, WriteStream } from "node:tty";
-import { printable, printableText } from "../../pkg/base/printable.js";
-import { EXIT } from "../exit-codes.js";
+import { printable, printableText } from "../../pkg/base/printable.ts";
+import { EXIT } from "../exit-codes.ts";
 
 export interface Terminal {
   readonly input: ReadStream;

@@ -2,12 +2,12 @@
 
 import { existsSync } from "node:fs";
 import { join, resolve } from "node:path";
-import { type Config, ConfigError } from "../../pkg/config/index.js";
-import { FILES, localSocket } from "../../pkg/data-dir/layout.js";
-import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
-import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.js";
-import { DEFAULT_PORT, type LocalOptions, SOCKET_SCHEME } from "./endpoint.js";
-import type { Io } from "./io.js";
+import { type Config, ConfigError } from "../../pkg/config/index.ts";
+import { FILES, localSocket } from "../../pkg/data-dir/layout.ts";
+import { connectLocal } from "../../pkg/runtime/node/local-socket.ts";
+import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.ts";
+import { DEFAULT_PORT, type LocalOptions, SOCKET_SCHEME } from "./endpoint.ts";
+import type { Io } from "./io.ts";
 
 const endpointOf = (config: Config): string => SOCKET_SCHEME + resolve(localSocket(config));
 

@@ -1,4 +1,4 @@
-import type { ExitCode } from "../exit-codes.js";
+import type { ExitCode } from "../exit-codes.ts";
 
 /** The result of a subcommand, as text and as JSON for `--json`. */
 export interface CommandResult {
@@ -32,7 +32,7 @@ export function rangeText(first: unknown, last: unknown): string {
   return last < first ? `none after ${last}` : `${first}..${last}`;
 }
 
-export { bytesText } from "../../pkg/base/bytes-text.js";
+export { bytesText } from "../../pkg/base/bytes-text.ts";
 
 export function timeText(wallMs: number): string {
   return new Date(wallMs).toISOString();

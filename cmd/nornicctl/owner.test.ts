@@ -2,8 +2,8 @@ import { chownSync, lstatSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it } from "vitest";
-import { requires } from "../../test/harness/prerequisites.js";
-import { chownToDirectoryOwner } from "./owner.js";
+import { requires } from "../../test/harness/prerequisites.ts";
+import { chownToDirectoryOwner } from "./owner.ts";
 
 const NOBODY = 65_534;
 

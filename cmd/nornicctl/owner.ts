@@ -1,6 +1,6 @@
 import { existsSync, lchownSync, lstatSync, readdirSync } from "node:fs";
 import { join } from "node:path";
-import type { DataDirectories } from "../../pkg/data-dir/layout.js";
+import type { DataDirectories } from "../../pkg/data-dir/layout.ts";
 
 /**
  * Changes root-owned files in the node's directories to the directories' owner. The node runs as

@@ -1,4 +1,4 @@
-import { usageError } from "./failure.js";
+import { usageError } from "./failure.ts";
 
 /**
  * Encodes an id or name for a request path.

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { problem } from "../../pkg/replication/catalogue.js";
-import { run } from "../../test/support/nornicctl.js";
-import { Client, textOf } from "./client.js";
+import { problem } from "../../pkg/replication/catalogue.ts";
+import { run } from "../../test/support/nornicctl.ts";
+import { Client, textOf } from "./client.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "nornicctl-"));
 const servers: Server[] = [];

@@ -7,16 +7,16 @@
  */
 
 import { Argument, Command, CommanderError, InvalidArgumentError, Option } from "commander";
-import { stringifyJson } from "../../pkg/base/index.js";
-import { printableJson, printableLines } from "../../pkg/base/printable.js";
-import { sh } from "../../pkg/base/shell.js";
-import { VERSION } from "../../pkg/base/version.js";
-import { EXIT, type ExitCode } from "../exit-codes.js";
-import { Client, type ClientOptions } from "./client.js";
-import { addBackupCommands } from "./commands/backup/commands.js";
-import { conflictList, conflictResolve, conflictShow } from "./commands/conflicts.js";
-import { TOPICS, type Topic } from "./commands/explain/explanation.js";
-import { addFileCommands } from "./commands/files/commands.js";
+import { stringifyJson } from "../../pkg/base/index.ts";
+import { printableJson, printableLines } from "../../pkg/base/printable.ts";
+import { sh } from "../../pkg/base/shell.ts";
+import { VERSION } from "../../pkg/base/version.ts";
+import { EXIT, type ExitCode } from "../exit-codes.ts";
+import { Client, type ClientOptions } from "./client.ts";
+import { addBackupCommands } from "./commands/backup/commands.ts";
+import { conflictList, conflictResolve, conflictShow } from "./commands/conflicts.ts";
+import { TOPICS, type Topic } from "./commands/explain/explanation.ts";
+import { addFileCommands } from "./commands/files/commands.ts";
 import {
   keepReplica,
   memberAdd,
@@ -27,39 +27,39 @@ import {
   reseed,
   stepDown,
   transferLeader,
-} from "./commands/member.js";
-import { reclaim } from "./commands/reclaim.js";
+} from "./commands/member.ts";
+import { reclaim } from "./commands/reclaim.ts";
 import {
   regionAdopt,
   regionGiveUp,
   regionPromote,
   regionReadmit,
   regionStatus,
-} from "./commands/region.js";
-import { regionRejoin, regionRepair } from "./commands/region-recovery.js";
-import type { RejoinOptions } from "./commands/rejoin/rejoin.js";
-import { type RolloutOptions, rollout } from "./commands/rollout.js";
-import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.js";
-import { salvageScript } from "./commands/salvage-script.js";
-import type { SkipEntryOptions } from "./commands/skip-entry.js";
-import { addSqliteCommands } from "./commands/sqlite/commands.js";
-import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.js";
-import { history, lag, status, verify } from "./commands/status.js";
-import type { StateOptions } from "./commands/stopped-state.js";
-import { signalTransaction, transactionList } from "./commands/transactions.js";
-import { addTransferCommands } from "./commands/transfer/options.js";
-import { upgradeFinish, upgradeStatus } from "./commands/upgrade.js";
-import { addUserCommands } from "./commands/user/commands.js";
-import { wait } from "./commands/wait.js";
-import { type Failure, toFailure, usageError } from "./failure.js";
-import { groupHelpByTask } from "./help-groups.js";
-import type { Io } from "./io.js";
-import type { CommandResult, Print } from "./output.js";
-import { type ReadLevelOptions, readLevelOption } from "./read-level.js";
-import type { SettingsOptions } from "./settings.js";
-import type { CypherOptions } from "./shell/cypher/command.js";
-import { FORMATS, formatOf } from "./shell/printers.js";
-import type { SqlOptions } from "./shell/sql/command.js";
+} from "./commands/region.ts";
+import { regionRejoin, regionRepair } from "./commands/region-recovery.ts";
+import type { RejoinOptions } from "./commands/rejoin/rejoin.ts";
+import { type RolloutOptions, rollout } from "./commands/rollout.ts";
+import { salvageDiscard, salvageList, salvageReplay, salvageShow } from "./commands/salvage.ts";
+import { salvageScript } from "./commands/salvage-script.ts";
+import type { SkipEntryOptions } from "./commands/skip-entry.ts";
+import { addSqliteCommands } from "./commands/sqlite/commands.ts";
+import { failoverPause, failoverResume, promote, switchOver } from "./commands/standby.ts";
+import { history, lag, status, verify } from "./commands/status.ts";
+import type { StateOptions } from "./commands/stopped-state.ts";
+import { signalTransaction, transactionList } from "./commands/transactions.ts";
+import { addTransferCommands } from "./commands/transfer/options.ts";
+import { upgradeFinish, upgradeStatus } from "./commands/upgrade.ts";
+import { addUserCommands } from "./commands/user/commands.ts";
+import { wait } from "./commands/wait.ts";
+import { type Failure, toFailure, usageError } from "./failure.ts";
+import { groupHelpByTask } from "./help-groups.ts";
+import type { Io } from "./io.ts";
+import type { CommandResult, Print } from "./output.ts";
+import { type ReadLevelOptions, readLevelOption } from "./read-level.ts";
+import type { SettingsOptions } from "./settings.ts";
+import type { CypherOptions } from "./shell/cypher/command.ts";
+import { FORMATS, formatOf } from "./shell/printers.ts";
+import type { SqlOptions } from "./shell/sql/command.ts";
 
 type Globals = ClientOptions & { readonly json?: boolean };
 
@@ -211,7 +211,7 @@ function addSocketOption(command: Command): void {
 }
 
 /** Loaded on demand: online subcommands should not pay for importing storage and configuration. */
-const offlineCommands = () => import("./commands/offline.js");
+const offlineCommands = () => import("./commands/offline.ts");
 
 const clientOf = (command: Command, io: Io) =>
   new Client(command.optsWithGlobals<Globals>(), io.env);
@@ -255,7 +255,7 @@ function addNodeCommands(program: Command, { io, print, online }: Actions): void
     .description("explains why the leader changed, a node lags or writes are slow")
     .addArgument(new Argument("[topic]", "explain only this topic").choices(TOPICS))
     .action(async (topic: Topic | undefined, _options, command: Command) => {
-      const { explain } = await import("./commands/explain/explain.js");
+      const { explain } = await import("./commands/explain/explain.ts");
       print(await explain(clientOf(command, io), topic, Date.now()));
     });
   program
@@ -290,7 +290,7 @@ function addCypher(program: Command, io: Io): void {
       const given = command.optsWithGlobals<CypherOptions & Globals>();
       const options = { ...given, format: formatOf(given) };
       // Loaded on demand: only this subcommand needs the Neo4j driver.
-      const { cypher } = await import("./shell/cypher/command.js");
+      const { cypher } = await import("./shell/cypher/command.ts");
       await cypher(statement, options, io, (failure) => io.err(failureText(failure)));
     });
 }
@@ -306,7 +306,7 @@ function addSql(program: Command, io: Io): void {
     .action(async (statement: string | undefined, _options, command: Command) => {
       const given = command.optsWithGlobals<SqlOptions & Globals>();
       const options = { ...given, format: formatOf(given) };
-      const { sql } = await import("./shell/sql/command.js");
+      const { sql } = await import("./shell/sql/command.ts");
       await sql(statement, options, io, (failure) => io.err(failureText(failure)));
     });
 }

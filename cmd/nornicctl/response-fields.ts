@@ -1,9 +1,9 @@
-import { numberLiteral, stringifyJson } from "../../pkg/base/index.js";
-import { printable } from "../../pkg/base/printable.js";
-import { EXIT } from "../exit-codes.js";
-import type { Client, Json } from "./client.js";
-import { Failure } from "./failure.js";
-import type { CommandResult } from "./output.js";
+import { numberLiteral, stringifyJson } from "../../pkg/base/index.ts";
+import { printable } from "../../pkg/base/printable.ts";
+import { EXIT } from "../exit-codes.ts";
+import type { Client, Json } from "./client.ts";
+import { Failure } from "./failure.ts";
+import type { CommandResult } from "./output.ts";
 
 export const object = (value: unknown): Json => Object(value) as Json;
 export const list = (value: unknown): readonly Json[] =>

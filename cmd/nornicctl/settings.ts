@@ -1,8 +1,8 @@
-import type { LoadedConfig } from "../../pkg/config/index.js";
-import { type DataDirectories, directoriesIn } from "../../pkg/data-dir/layout.js";
-import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.js";
-import type { Io } from "./io.js";
-import { chownToDirectoryOwner } from "./owner.js";
+import type { LoadedConfig } from "../../pkg/config/index.ts";
+import { type DataDirectories, directoriesIn } from "../../pkg/data-dir/layout.ts";
+import { loadApplicationSettings } from "../../pkg/wiring/settings/application-settings.ts";
+import type { Io } from "./io.ts";
+import { chownToDirectoryOwner } from "./owner.ts";
 
 export interface SettingsOptions {
   readonly config?: string | undefined;

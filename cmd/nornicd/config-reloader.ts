@@ -4,10 +4,10 @@ import {
   changedSettings,
   type LoadedConfig,
   renderProblems,
-} from "../../pkg/config/index.js";
-import type { HealthProblem } from "../../pkg/replication/problem.js";
-import type { Logger, Timers } from "../../pkg/runtime/index.js";
-import type { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
+} from "../../pkg/config/index.ts";
+import type { HealthProblem } from "../../pkg/replication/problem.ts";
+import type { Logger, Timers } from "../../pkg/runtime/index.ts";
+import type { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.ts";
 import {
   afterReload,
   changedFiles,
@@ -16,8 +16,8 @@ import {
   type SecretDigests,
   type SecretWatcher,
   secretDigests,
-} from "../../pkg/wiring/settings/secret-files.js";
-import { describeError } from "./describe-error.js";
+} from "../../pkg/wiring/settings/secret-files.ts";
+import { describeError } from "./describe-error.ts";
 
 export interface ConfigReloaderDeps {
   /** Loads the settings and validates the files they refer to. */

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../pkg/replication/errors.js";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
 
 /** Formats an error for the log: field, message and hint. */
 export function describeError(error: unknown): string {

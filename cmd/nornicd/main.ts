@@ -1,6 +1,6 @@
 #!/usr/bin/env node
-import { requireSupportedNode } from "../require-node.js";
+import { requireSupportedNode } from "../require-node.ts";
 
 requireSupportedNode("nornicd");
-const { runProgram } = await import("./program.js");
+const { runProgram } = await import("./program.ts");
 await runProgram();

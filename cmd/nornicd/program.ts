@@ -1,15 +1,15 @@
 import { Command, CommanderError } from "commander";
-import { VERSION } from "../../pkg/base/version.js";
+import { VERSION } from "../../pkg/base/version.ts";
 import {
   ConfigError,
   MachineNotListedError,
   renderConfig,
   renderProblems,
-} from "../../pkg/config/index.js";
-import { withFilesChecked } from "../check-files.js";
-import { EXIT } from "../exit-codes.js";
-import { configFromCommand } from "./read-config.js";
-import { serve } from "./serve.js";
+} from "../../pkg/config/index.ts";
+import { withFilesChecked } from "../check-files.ts";
+import { EXIT } from "../exit-codes.ts";
+import { configFromCommand } from "./read-config.ts";
+import { serve } from "./serve.ts";
 
 /** Only a few settings have flags; the others come from the environment and the file. */
 function buildProgram(): Command {
@@ -34,7 +34,7 @@ function buildProgram(): Command {
     .action(({ from }: { from?: string }, command: Command) =>
       serve(
         () => configFromCommand(command),
-        async (...args) => (await import("./sqlite.js")).startSqlite(...args, from),
+        async (...args) => (await import("./sqlite.ts")).startSqlite(...args, from),
       ),
     );
   const config = program.command("config").description("shows and checks the settings");

@@ -1,6 +1,6 @@
 import type { Command } from "commander";
-import type { LoadedConfig } from "../../pkg/config/index.js";
-import { loadSettings } from "../../pkg/wiring/settings/load-settings.js";
+import type { LoadedConfig } from "../../pkg/config/index.ts";
+import { loadSettings } from "../../pkg/wiring/settings/load-settings.ts";
 
 interface Flags {
   readonly config?: string;

@@ -1,25 +1,25 @@
-import { isActiveActive } from "../../pkg/config/config.js";
+import { isActiveActive } from "../../pkg/config/config.ts";
 import {
   type Config,
   isWildcard,
   type LoadedConfig,
   renderProblems,
-} from "../../pkg/config/index.js";
-import { recordStartFailure } from "../../pkg/data-dir/start-failure.js";
-import type { RunningServer } from "../../pkg/database/server/index.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { paceCollector } from "../../pkg/runtime/node/collector-pace.js";
-import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.js";
-import { processMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
-import { GARBAGE_PERCENT, tuneV8 } from "../../pkg/runtime/node/thread-limits.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
-import { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.js";
-import { secretDigests } from "../../pkg/wiring/settings/secret-files.js";
-import { withFilesChecked } from "../check-files.js";
-import { EXIT } from "../exit-codes.js";
-import { ConfigReloader } from "./config-reloader.js";
-import { describeError } from "./describe-error.js";
+} from "../../pkg/config/index.ts";
+import { recordStartFailure } from "../../pkg/data-dir/start-failure.ts";
+import type { RunningServer } from "../../pkg/database/server/index.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { paceCollector } from "../../pkg/runtime/node/collector-pace.ts";
+import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.ts";
+import { processMemoryPlan } from "../../pkg/runtime/node/process-memory.ts";
+import { GARBAGE_PERCENT, tuneV8 } from "../../pkg/runtime/node/thread-limits.ts";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/time.ts";
+import { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.ts";
+import { secretDigests } from "../../pkg/wiring/settings/secret-files.ts";
+import { withFilesChecked } from "../check-files.ts";
+import { EXIT } from "../exit-codes.ts";
+import { ConfigReloader } from "./config-reloader.ts";
+import { describeError } from "./describe-error.ts";
 
 /** Timeout for a graceful shutdown. A supervisor would kill the process soon after. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;
@@ -178,8 +178,8 @@ async function start(
   logger: Logger,
   stopping: AbortSignal,
 ): Promise<RunningServer> {
-  if (config.witness) return (await import("./witness.js")).startWitness(config, logger);
-  return (await import("../../pkg/database/server/server.js")).startServer(config, logger, {
+  if (config.witness) return (await import("./witness.ts")).startWitness(config, logger);
+  return (await import("../../pkg/database/server/server.ts")).startServer(config, logger, {
     ownsProcess: true,
     stopping,
   });

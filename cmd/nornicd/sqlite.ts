@@ -1,15 +1,15 @@
 import { isDeepStrictEqual } from "node:util";
-import { planOfBudget } from "../../pkg/admin/memory/process-budget.js";
-import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.js";
-import type { RunningServer } from "../../pkg/database/server/index.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.js";
-import { configForKind } from "../../pkg/wiring/kinds/check-kind.js";
-import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.js";
-import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.js";
-import { openInThisThread } from "../../pkg/wiring/sqlite/node/open-in-this-thread.js";
-import { packConfig } from "../../pkg/wiring/sqlite/thread/thread-messages.js";
+import { planOfBudget } from "../../pkg/admin/memory/process-budget.ts";
+import { type Config, formatHostPort, type LoadedConfig } from "../../pkg/config/index.ts";
+import type { RunningServer } from "../../pkg/database/server/index.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { setProcessMemoryPlan } from "../../pkg/runtime/node/process-memory.ts";
+import { configForKind } from "../../pkg/wiring/kinds/check-kind.ts";
+import { SQLITE_KIND } from "../../pkg/wiring/kinds/sqlite.ts";
+import { warnOfUnused } from "../../pkg/wiring/settings/config-sources.ts";
+import { openInThisThread } from "../../pkg/wiring/sqlite/node/open-in-this-thread.ts";
+import { packConfig } from "../../pkg/wiring/sqlite/thread/thread-messages.ts";
 
 /** The port of libSQL's own server. */
 const DEFAULT_ADDRESS = { host: "127.0.0.1", port: 8080 };

@@ -1,25 +1,25 @@
 import type { IncomingMessage, ServerResponse } from "node:http";
-import { HTTP_LIMITS } from "../../pkg/admin/http/limits.js";
-import { PROBLEMS } from "../../pkg/admin/http/problem.js";
-import { problemsBody } from "../../pkg/admin/http/routes/health-body.js";
-import { Access } from "../../pkg/admin/listeners/access.js";
-import { authenticationOf, reloadTokens } from "../../pkg/admin/listeners/authentication.js";
-import { clientTlsOf, renewedClientTls } from "../../pkg/admin/listeners/client-tls.js";
-import { HttpPort } from "../../pkg/admin/listeners/http-port.js";
-import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.js";
-import { type ProbedNode, parseTarget, probe } from "../../pkg/admin/listeners/probes.js";
-import { ProblemGauge } from "../../pkg/admin/monitoring/problem-gauge.js";
-import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.js";
-import { closeAllInOrder, once } from "../../pkg/base/index.js";
-import { messageOf } from "../../pkg/base/message-of.js";
-import { type Config, formatHostPort } from "../../pkg/config/index.js";
-import type { RunningServer } from "../../pkg/database/server/index.js";
-import type { ProblemSource } from "../../pkg/replication/client/state-problems.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import { explainAddressError } from "../../pkg/replication/listen-error.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
-import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.js";
+import { HTTP_LIMITS } from "../../pkg/admin/http/limits.ts";
+import { PROBLEMS } from "../../pkg/admin/http/problem.ts";
+import { problemsBody } from "../../pkg/admin/http/routes/health-body.ts";
+import { Access } from "../../pkg/admin/listeners/access.ts";
+import { authenticationOf, reloadTokens } from "../../pkg/admin/listeners/authentication.ts";
+import { clientTlsOf, renewedClientTls } from "../../pkg/admin/listeners/client-tls.ts";
+import { HttpPort } from "../../pkg/admin/listeners/http-port.ts";
+import { originPolicyOf } from "../../pkg/admin/listeners/origin-policy.ts";
+import { type ProbedNode, parseTarget, probe } from "../../pkg/admin/listeners/probes.ts";
+import { ProblemGauge } from "../../pkg/admin/monitoring/problem-gauge.ts";
+import { ProcessGauges } from "../../pkg/admin/monitoring/process-gauges.ts";
+import { closeAllInOrder, once } from "../../pkg/base/index.ts";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { type Config, formatHostPort } from "../../pkg/config/index.ts";
+import type { RunningServer } from "../../pkg/database/server/index.ts";
+import type { ProblemSource } from "../../pkg/replication/client/state-problems.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import { explainAddressError } from "../../pkg/replication/listen-error.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { prometheusMetrics, systemClock, systemTimers } from "../../pkg/runtime/node/index.ts";
+import { openWitness, type RunningWitness } from "../../pkg/wiring/open-witness.ts";
 
 const LIMITS = {
   ...HTTP_LIMITS,

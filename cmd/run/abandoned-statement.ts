@@ -1,8 +1,8 @@
 /** A statement cannot be interrupted, so only the end of the process frees a writer that it blocks. */
 
-import type { Logger } from "../../pkg/runtime/index.js";
-import { killOwnProcess } from "../../pkg/runtime/node/host-process.js";
-import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { killOwnProcess } from "../../pkg/runtime/node/host-process.ts";
+import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.ts";
 
 /** How long such a statement may still end by itself. Meanwhile a leader hands over. */
 const GRACE_MS = 10_000;

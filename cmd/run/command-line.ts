@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
-import { parseDurationMs } from "../../pkg/base/duration.js";
-import { portOf } from "../../pkg/runtime/node/listening-port.js";
-import type { SupervisorSettings } from "../../pkg/supervisor/core/state.js";
+import { parseDurationMs } from "../../pkg/base/duration.ts";
+import { portOf } from "../../pkg/runtime/node/listening-port.ts";
+import type { SupervisorSettings } from "../../pkg/supervisor/core/state.ts";
 
 export const HELP = `usage: nornic-replication run [options] -- COMMAND…
 

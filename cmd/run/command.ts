@@ -1,13 +1,13 @@
 /** `nornic-replication run`. It loads neither the graph, the launcher nor the simulator. */
 
-import { messageOf } from "../../pkg/base/message-of.js";
-import { ConfigError, MachineNotListedError, renderProblems } from "../../pkg/config/index.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
-import { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
-import { EXIT } from "../exit-codes.js";
-import { HELP, parseRunOptions, type RunOptions } from "./command-line.js";
-import { runOnce } from "./run-once.js";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { ConfigError, MachineNotListedError, renderProblems } from "../../pkg/config/index.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.ts";
+import { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.ts";
+import { EXIT } from "../exit-codes.ts";
+import { HELP, parseRunOptions, type RunOptions } from "./command-line.ts";
+import { runOnce } from "./run-once.ts";
 
 /** @returns the exit code */
 export async function runCommand(args: readonly string[]): Promise<number> {
@@ -29,7 +29,7 @@ export async function runCommand(args: readonly string[]): Promise<number> {
   try {
     const settings = applicationSettings(process.env);
     if (options.isOnce) return await runOnce(options, settings);
-    const { runMember } = await import("./run-member.js");
+    const { runMember } = await import("./run-member.ts");
     return await runMember(options, settings);
   } catch (error) {
     if (error instanceof MachineNotListedError)

@@ -1,5 +1,5 @@
 import { Agent, get } from "node:http";
-import { BLOCKED_MS } from "../../pkg/replication/client/application-status.js";
+import { BLOCKED_MS } from "../../pkg/replication/client/application-status.ts";
 
 /** Long enough that a saturated application, which responds late, is not restarted. */
 const TIMEOUT_MS = 30_000;

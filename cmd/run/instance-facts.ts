@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { type Fact, RECORD_VARIABLE } from "../../pkg/wiring/sqlite/instance-record.js";
+import { type Fact, RECORD_VARIABLE } from "../../pkg/wiring/sqlite/instance-record.ts";
 
 /** Reads what the preload records for one instance, and judges the instance as a whole. */
 export class InstanceFacts {

@@ -1,24 +1,24 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { once } from "../../pkg/base/index.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { PortWatch } from "../../pkg/runtime/node/listening-port.js";
-import type { ProcessGroup } from "../../pkg/runtime/node/process-group.js";
+import { once } from "../../pkg/base/index.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { PortWatch } from "../../pkg/runtime/node/listening-port.ts";
+import type { ProcessGroup } from "../../pkg/runtime/node/process-group.ts";
 import {
   hasInEnvironment,
   isRunning,
   listProcesses,
   sendSignal,
-} from "../../pkg/runtime/node/processes.js";
-import type { Exit, Observation } from "../../pkg/supervisor/core/state.js";
-import type { Instance } from "../../pkg/supervisor/instance.js";
-import { SUPERVISOR_LIMITS } from "../../pkg/supervisor/limits.js";
-import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
-import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
-import type { RunOptions } from "./command-line.js";
-import { HealthCheck } from "./health-check.js";
-import type { InstanceFacts } from "./instance-facts.js";
-import { describeExit, startCommand } from "./start-command.js";
-import { UnheldServer } from "./unheld-server.js";
+} from "../../pkg/runtime/node/processes.ts";
+import type { Exit, Observation } from "../../pkg/supervisor/core/state.ts";
+import type { Instance } from "../../pkg/supervisor/instance.ts";
+import { SUPERVISOR_LIMITS } from "../../pkg/supervisor/limits.ts";
+import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.ts";
+import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.ts";
+import type { RunOptions } from "./command-line.ts";
+import { HealthCheck } from "./health-check.ts";
+import type { InstanceFacts } from "./instance-facts.ts";
+import { describeExit, startCommand } from "./start-command.ts";
+import { UnheldServer } from "./unheld-server.ts";
 
 /** An instance that has not opened the replicated file by then gets a warning. */
 const OPEN_WAIT_MS = 30_000;

@@ -1,18 +1,18 @@
 import { existsSync, readdirSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { FILES } from "../../pkg/data-dir/layout.js";
-import { pathDefectIn, stateProblemsOf } from "../../pkg/replication/client/state-problems.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import type { Observation } from "../../pkg/supervisor/core/state.js";
-import type { Launcher } from "../../pkg/supervisor/instance.js";
-import type { ApplicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
-import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.js";
-import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.js";
-import { ReleaseFiles } from "../../pkg/wiring/sqlite/node/release-files.js";
-import { ServedLists } from "../../pkg/wiring/sqlite/node/served-lists.js";
-import type { RunOptions } from "./command-line.js";
-import { CommandInstance } from "./instance.js";
-import { InstanceFacts } from "./instance-facts.js";
+import { FILES } from "../../pkg/data-dir/layout.ts";
+import { pathDefectIn, stateProblemsOf } from "../../pkg/replication/client/state-problems.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import type { Observation } from "../../pkg/supervisor/core/state.ts";
+import type { Launcher } from "../../pkg/supervisor/instance.ts";
+import type { ApplicationSettings } from "../../pkg/wiring/sqlite/application-settings.ts";
+import type { ApplicationFiles } from "../../pkg/wiring/sqlite/node/application-files.ts";
+import type { HostedNode } from "../../pkg/wiring/sqlite/node/application-node.ts";
+import { ReleaseFiles } from "../../pkg/wiring/sqlite/node/release-files.ts";
+import { ServedLists } from "../../pkg/wiring/sqlite/node/served-lists.ts";
+import type { RunOptions } from "./command-line.ts";
+import { CommandInstance } from "./instance.ts";
+import { InstanceFacts } from "./instance-facts.ts";
 
 interface LauncherDeps {
   readonly hosted: HostedNode;

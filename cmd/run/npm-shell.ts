@@ -1,4 +1,4 @@
-import { argumentsOf, kindOf } from "../../pkg/runtime/node/processes.js";
+import { argumentsOf, kindOf } from "../../pkg/runtime/node/processes.ts";
 
 const POLL_MS = 250;
 /** A command with `&` may mean to outlive its shell. */

@@ -2,7 +2,7 @@
 
 import { request } from "node:http";
 import { text } from "node:stream/consumers";
-import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
+import { connectLocal } from "../../pkg/runtime/node/local-socket.ts";
 
 export interface Synchronized {
   /** How many files the member has set aside since it started. */

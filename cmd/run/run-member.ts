@@ -1,28 +1,28 @@
-import { printable } from "../../pkg/base/printable.js";
-import type { Config } from "../../pkg/config/index.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { paceCollector } from "../../pkg/runtime/node/collector-pace.js";
-import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
-import { containerLimitBytes } from "../../pkg/runtime/node/process-memory.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/time.js";
-import { awaitFirstStart } from "../../pkg/supervisor/first-start.js";
-import { Supervisor } from "../../pkg/supervisor/supervisor.js";
-import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.js";
-import { severalWriters } from "../../pkg/wiring/sqlite/file-settings.js";
+import { printable } from "../../pkg/base/printable.ts";
+import type { Config } from "../../pkg/config/index.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { paceCollector } from "../../pkg/runtime/node/collector-pace.ts";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.ts";
+import { containerLimitBytes } from "../../pkg/runtime/node/process-memory.ts";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/time.ts";
+import { awaitFirstStart } from "../../pkg/supervisor/first-start.ts";
+import { Supervisor } from "../../pkg/supervisor/supervisor.ts";
+import type { applicationSettings } from "../../pkg/wiring/sqlite/application-settings.ts";
+import { severalWriters } from "../../pkg/wiring/sqlite/file-settings.ts";
 import {
   ApplicationFiles,
   checkListedPaths,
-} from "../../pkg/wiring/sqlite/node/application-files.js";
+} from "../../pkg/wiring/sqlite/node/application-files.ts";
 import {
   type HostedNode,
   hostApplicationNode,
-} from "../../pkg/wiring/sqlite/node/application-node.js";
-import { EXIT } from "../exit-codes.js";
-import { AbandonedStatement } from "./abandoned-statement.js";
-import type { RunOptions } from "./command-line.js";
-import { CommandLauncher } from "./launcher.js";
-import { handleSignals } from "./signals.js";
+} from "../../pkg/wiring/sqlite/node/application-node.ts";
+import { EXIT } from "../exit-codes.ts";
+import { AbandonedStatement } from "./abandoned-statement.ts";
+import type { RunOptions } from "./command-line.ts";
+import { CommandLauncher } from "./launcher.ts";
+import { handleSignals } from "./signals.ts";
 
 /** As in `nornicd`. */
 const CLOSE_TIMEOUT_MS = 10_000;

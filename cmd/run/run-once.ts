@@ -1,20 +1,20 @@
 import type { Socket } from "node:net";
 import { constants } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../pkg/base/message-of.js";
-import { localSocket } from "../../pkg/data-dir/layout.js";
-import { writeStandardError } from "../../pkg/runtime/node/host-process.js";
-import { connectLocal } from "../../pkg/runtime/node/local-socket.js";
-import { codeOf } from "../../pkg/runtime/node/system-error.js";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { localSocket } from "../../pkg/data-dir/layout.ts";
+import { writeStandardError } from "../../pkg/runtime/node/host-process.ts";
+import { connectLocal } from "../../pkg/runtime/node/local-socket.ts";
+import { codeOf } from "../../pkg/runtime/node/system-error.ts";
 import {
   type ApplicationSettings,
   clientEnvironment,
-} from "../../pkg/wiring/sqlite/application-settings.js";
-import { EXIT } from "../exit-codes.js";
-import type { RunOptions } from "./command-line.js";
-import { type Synchronized, synchronizeFiles } from "./once-files.js";
-import { handleSignals } from "./signals.js";
-import { describeExit, startCommand } from "./start-command.js";
+} from "../../pkg/wiring/sqlite/application-settings.ts";
+import { EXIT } from "../exit-codes.ts";
+import type { RunOptions } from "./command-line.ts";
+import { type Synchronized, synchronizeFiles } from "./once-files.ts";
+import { handleSignals } from "./signals.ts";
+import { describeExit, startCommand } from "./start-command.ts";
 
 /** A script may run `--once` right after it has started the member. */
 const NODE_WAIT = { pollMs: 100, pollsMax: 50 };

@@ -1,5 +1,5 @@
-import type { StopSignal } from "../../pkg/supervisor/core/state.js";
-import { whenNpmShellEnds } from "./npm-shell.js";
+import type { StopSignal } from "../../pkg/supervisor/core/state.ts";
+import { whenNpmShellEnds } from "./npm-shell.ts";
 
 /** One Ctrl-C can arrive twice: from the terminal, and forwarded by npm. */
 const DUPLICATE_SIGNAL_MS = 1_000;

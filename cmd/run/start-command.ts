@@ -2,8 +2,8 @@ import {
   type ProcessExit,
   ProcessGroup,
   type ProcessGroupOptions,
-} from "../../pkg/runtime/node/process-group.js";
-import { withPreload } from "./preload-option.js";
+} from "../../pkg/runtime/node/process-group.ts";
+import { withPreload } from "./preload-option.ts";
 
 /** Starts the command with the preload, which every Node.js process below it inherits. */
 export function startCommand(

@@ -1,6 +1,6 @@
 import path from "node:path";
-import { PortWatch } from "../../pkg/runtime/node/listening-port.js";
-import { argumentsOf } from "../../pkg/runtime/node/processes.js";
+import { PortWatch } from "../../pkg/runtime/node/listening-port.ts";
+import { argumentsOf } from "../../pkg/runtime/node/processes.ts";
 
 /** A search reads the system's tables of sockets, and a worker may never listen. */
 const INTERVAL = { msMax: 3_000, shareOfAge: 1 / 8 };

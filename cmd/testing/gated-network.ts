@@ -1,5 +1,5 @@
-import type { ConnectOptions, ListenOptions, Network, Stream } from "../../pkg/runtime/index.js";
-import { nodeNetwork } from "../../pkg/runtime/node/network.js";
+import type { ConnectOptions, ListenOptions, Network, Stream } from "../../pkg/runtime/index.ts";
+import { nodeNetwork } from "../../pkg/runtime/node/network.ts";
 
 type Address = Parameters<Network["connect"]>[0];
 

@@ -7,19 +7,19 @@
  * A simulation depends only on its seed, so every failure can be replayed.
  */
 
-export { simulate } from "./simulate.js";
+export { simulate } from "./simulate.ts";
 export {
   SimulationError,
   type SimulationFailureKind,
   type SimulationOptions,
   type SimulationRandom,
   type SimulationReport,
-} from "./simulation.js";
-export { startTestServer } from "./start-test-server.js";
+} from "./simulation.ts";
+export { startTestServer } from "./start-test-server.ts";
 export type {
   Disturbance,
   StartTestClusterOptions,
   StartTestServerOptions,
   TestCluster,
   TestServer,
-} from "./test-server.js";
+} from "./test-server.ts";

@@ -1,9 +1,9 @@
 // One node of a test server, as a child process. Its argument is a `NodeRequest` in JSON. It prints
 // the same `listening` line as nornicd, or the reason why it cannot start.
 import { rmSync, writeSync } from "node:fs";
-import { messageOf } from "../../pkg/base/message-of.js";
-import { GatedNetwork } from "./gated-network.js";
-import { type NodeOptions, serveNode } from "./serve-node.js";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { GatedNetwork } from "./gated-network.ts";
+import { type NodeOptions, serveNode } from "./serve-node.ts";
 
 export interface NodeRequest extends Omit<NodeOptions, "env"> {
   /** A directory to delete if the parent process dies without closing the node. */

@@ -1,6 +1,6 @@
 import { fileURLToPath } from "node:url";
-import { type ProcessOptions, type Server, StartError } from "./launcher/index.js";
-import type { NodeCommand, NodeRequest } from "./node-process.js";
+import { type ProcessOptions, type Server, StartError } from "./launcher/index.ts";
+import type { NodeCommand, NodeRequest } from "./node-process.ts";
 
 /**
  * Returns the launcher options that run one test node (`node-process.ts`) as a child process. The

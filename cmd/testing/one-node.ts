@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
-import { fill } from "./fill.js";
-import { spawnServer } from "./launcher/index.js";
-import type { NodeRequest } from "./node-process.js";
-import { closeNode, explainStartError, nodeProgram } from "./node-program.js";
-import type { StartTestServerOptions, TestServer } from "./test-server.js";
+import { fill } from "./fill.ts";
+import { spawnServer } from "./launcher/index.ts";
+import type { NodeRequest } from "./node-process.ts";
+import { closeNode, explainStartError, nodeProgram } from "./node-program.ts";
+import type { StartTestServerOptions, TestServer } from "./test-server.ts";
 
 /**
  * Starts a single-node test server.
@@ -29,7 +29,7 @@ export async function startOne(
         ...nodeOptions,
         temporary: options.dataDir === undefined ? folder : undefined,
       })
-    : await (await import("./serve-node.js")).serveNode(nodeOptions);
+    : await (await import("./serve-node.ts")).serveNode(nodeOptions);
   let closing: Promise<void> | undefined;
   const close = () => {
     closing ??= node.close().finally(remove);

@@ -1,6 +1,6 @@
-import { type LoadOptions, loadConfig } from "../../pkg/config/index.js";
-import { type RunningServer, startServer } from "../../pkg/database/server/server.js";
-import { type Network, silentLogger } from "../../pkg/runtime/index.js";
+import { type LoadOptions, loadConfig } from "../../pkg/config/index.ts";
+import { type RunningServer, startServer } from "../../pkg/database/server/server.ts";
+import { type Network, silentLogger } from "../../pkg/runtime/index.ts";
 
 /**
  * The options of a test node. They are serializable, so that they can be passed to a child process.
@@ -38,8 +38,8 @@ export async function serveNode(options: NodeOptions, network?: Network): Promis
 /** @returns the snapshot's cluster id, which the node adopts */
 async function restore(sources: LoadOptions, file: string): Promise<string> {
   // Loaded on demand, because few tests start from a snapshot.
-  const { forceVoter } = await import("../nornicctl/commands/recover.js");
-  const { snapshotRestore } = await import("../nornicctl/commands/snapshot/restore.js");
+  const { forceVoter } = await import("../nornicctl/commands/recover.ts");
+  const { snapshotRestore } = await import("../nornicctl/commands/snapshot/restore.ts");
   const io = { env: {}, out: () => {}, err: () => {}, progress: () => {} };
   const loaded = loadConfig(sources);
   const { json } = await snapshotRestore({ file, loaded, force: false }, io);

@@ -2,11 +2,11 @@
 
 import { setTimeout as pause } from "node:timers/promises";
 import { parseArgs } from "node:util";
-import { messageOf } from "../../pkg/base/message-of.js";
-import { VERSION } from "../../pkg/base/version.js";
-import { EXIT } from "../exit-codes.js";
-import type { TestServer } from "./index.js";
-import { freePorts, isFree } from "./launcher/free-ports.js";
+import { messageOf } from "../../pkg/base/message-of.ts";
+import { VERSION } from "../../pkg/base/version.ts";
+import { EXIT } from "../exit-codes.ts";
+import type { TestServer } from "./index.ts";
+import { freePorts, isFree } from "./launcher/free-ports.ts";
 
 /** After Ctrl-C, how long a start in progress may take to finish, so that it can be cleaned up. */
 const START_MS_MAX = 2_000;
@@ -56,7 +56,7 @@ async function portOr(given: number | undefined, defaultPort: number): Promise<n
 
 async function start(options: CliOptions): Promise<TestServer> {
   const { data: dataDir, snapshot, nodes } = options;
-  const { startTestServer } = await import("./index.js");
+  const { startTestServer } = await import("./index.ts");
   if (nodes !== undefined) return startTestServer({ nodes, dataDir, snapshot });
   const boltPort = await portOr(options.boltPort, 7687);
   const httpPort = await portOr(options.httpPort, 7474);

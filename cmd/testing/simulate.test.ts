@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { describe, expect, it } from "vitest";
-import { keyValue } from "../../examples/key-value/key-value.js";
-import { defineStateMachine, reject } from "../../pkg/state-machine/definition.js";
-import { example, type State } from "../../test/support/key-value-workload.js";
-import { SimulationError, simulate } from "./index.js";
+import { keyValue } from "../../examples/key-value/key-value.ts";
+import { defineStateMachine, reject } from "../../pkg/state-machine/definition.ts";
+import { example, type State } from "../../test/support/key-value-workload.ts";
+import { SimulationError, simulate } from "./index.ts";
 
 async function failureOf(run: Promise<unknown>): Promise<SimulationError> {
   const error = await run.catch((thrown: unknown) => thrown);

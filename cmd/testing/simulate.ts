@@ -1,4 +1,4 @@
-import { SimulationError, type SimulationOptions, type SimulationReport } from "./simulation.js";
+import { SimulationError, type SimulationOptions, type SimulationReport } from "./simulation.ts";
 
 const OPTIONS = [
   "machine",
@@ -37,7 +37,7 @@ export async function simulate<State extends object, Command, Result, Snapshot>(
   const problem = findProblem({ ...options, seed: first, seeds, mode, commands });
   if (problem !== undefined) throw new TypeError(`invalid simulation options: ${problem}`);
   // Imported on demand, so that tests that only start a server do not load the simulator.
-  const { runSeed } = await import("./simulator/run-seed.js");
+  const { runSeed } = await import("./simulator/run-seed.ts");
   const totals = {
     applied: 0,
     rejected: 0,

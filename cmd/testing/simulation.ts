@@ -1,4 +1,4 @@
-import type { StateMachineDefinition } from "../../pkg/state-machine/definition.js";
+import type { StateMachineDefinition } from "../../pkg/state-machine/definition.ts";
 
 /** Seeded randomness: the same seed gives the same values. */
 export interface SimulationRandom {
@@ -65,11 +65,13 @@ export type SimulationFailureKind =
 
 /** The first run that failed. `cause` is the application's exception, if there was one. */
 export class SimulationError extends Error {
+  readonly kind: SimulationFailureKind;
+  readonly seed: number;
   override readonly name = "SimulationError";
 
   constructor(
-    readonly kind: SimulationFailureKind,
-    readonly seed: number,
+    kind: SimulationFailureKind,
+    seed: number,
     description: string,
     options?: { readonly cause?: unknown },
   ) {
@@ -77,5 +79,7 @@ export class SimulationError extends Error {
       `seed ${seed}: ${description}\nReplay it with { seed: ${seed}, seeds: 1, log: console.log }`,
       options,
     );
+    this.kind = kind;
+    this.seed = seed;
   }
 }

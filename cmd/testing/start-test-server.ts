@@ -1,15 +1,15 @@
 import { mkdtempSync, rmSync, statfsSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { OptionChecker } from "../../pkg/replication/options/checker.js";
-import { ANY } from "../../pkg/replication/options/rules.js";
-import { warningLogger } from "../../pkg/runtime/node/warning-logger.js";
+import { OptionChecker } from "../../pkg/replication/options/checker.ts";
+import { ANY } from "../../pkg/replication/options/rules.ts";
+import { warningLogger } from "../../pkg/runtime/node/warning-logger.ts";
 import type {
   StartTestClusterOptions,
   StartTestServerOptions,
   TestCluster,
   TestServer,
-} from "./test-server.js";
+} from "./test-server.ts";
 
 const OPTIONS = new OptionChecker<StartTestServerOptions & StartTestClusterOptions>({
   cypher: ANY,
@@ -45,10 +45,10 @@ export async function startTestServer(
   };
   try {
     if (options.nodes !== undefined) {
-      const { startCluster } = await import("./test-cluster.js");
+      const { startCluster } = await import("./test-cluster.ts");
       return await startCluster(options, folder, remove);
     }
-    const { startOne } = await import("./one-node.js");
+    const { startOne } = await import("./one-node.ts");
     return await startOne(options, folder, remove);
   } catch (error) {
     remove();

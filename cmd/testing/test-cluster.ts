@@ -1,17 +1,17 @@
 import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { fill } from "./fill.js";
-import { type Gateway, openGateway } from "./gateway.js";
+import { fill } from "./fill.ts";
+import { type Gateway, openGateway } from "./gateway.ts";
 import {
   freePorts,
   type LaunchOptions,
   LocalCluster,
   loopback,
   numberedIds,
-} from "./launcher/index.js";
-import { closeNode, explainStartError, nodeProgram, sendCommand } from "./node-program.js";
-import type { Disturbance, StartTestClusterOptions, TestCluster } from "./test-server.js";
+} from "./launcher/index.ts";
+import { closeNode, explainStartError, nodeProgram, sendCommand } from "./node-program.ts";
+import type { Disturbance, StartTestClusterOptions, TestCluster } from "./test-server.ts";
 
 /**
  * Raft timing settings, shorter than the production defaults so that tests do not wait long for a

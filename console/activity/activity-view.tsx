@@ -1,12 +1,12 @@
-import type { Transaction, Transactions } from "../api/types.js";
-import { useResource } from "../api/use-resource.js";
-import { hasRole, useSession } from "../app/session.js";
-import { Card } from "../ui/card.js";
-import { useConfirm } from "../ui/confirm.js";
-import { Loaded } from "../ui/states.js";
-import { LockWaits } from "./lock-waits.js";
-import { RunningTable } from "./running-table.js";
-import { SlowQueries } from "./slow-queries.js";
+import type { Transaction, Transactions } from "../api/types.ts";
+import { useResource } from "../api/use-resource.ts";
+import { hasRole, useSession } from "../app/session.ts";
+import { Card } from "../ui/card.tsx";
+import { useConfirm } from "../ui/confirm.tsx";
+import { Loaded } from "../ui/states.tsx";
+import { LockWaits } from "./lock-waits.tsx";
+import { RunningTable } from "./running-table.tsx";
+import { SlowQueries } from "./slow-queries.tsx";
 
 const POLL_MS = 1_000;
 

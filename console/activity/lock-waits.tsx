@@ -1,7 +1,7 @@
-import type { Transactions } from "../api/types.js";
-import { count } from "../ui/format.js";
-import { Empty } from "../ui/states.js";
-import { elapsed, ROWS_MAX, Statement } from "./running-table.js";
+import type { Transactions } from "../api/types.ts";
+import { count } from "../ui/format.ts";
+import { Empty } from "../ui/states.tsx";
+import { elapsed, ROWS_MAX, Statement } from "./running-table.tsx";
 
 const BLOCKERS_MAX = 3;
 

@@ -1,7 +1,7 @@
-import type { Transaction, Transactions } from "../api/types.js";
-import { Badge } from "../ui/card.js";
-import { count, duration } from "../ui/format.js";
-import { Empty } from "../ui/states.js";
+import type { Transaction, Transactions } from "../api/types.ts";
+import { Badge } from "../ui/card.tsx";
+import { count, duration } from "../ui/format.ts";
+import { Empty } from "../ui/states.tsx";
 
 export const ROWS_MAX = 200;
 

@@ -1,10 +1,10 @@
-import type { Transaction } from "../api/types.js";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import { Badge, Card } from "../ui/card.js";
-import { duration, time } from "../ui/format.js";
-import { Empty, Loaded } from "../ui/states.js";
-import { Client, Statement } from "./running-table.js";
+import type { Transaction } from "../api/types.ts";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import { Badge, Card } from "../ui/card.tsx";
+import { duration, time } from "../ui/format.ts";
+import { Empty, Loaded } from "../ui/states.tsx";
+import { Client, Statement } from "./running-table.tsx";
 
 interface SlowQuery extends Pick<Transaction, "user" | "protocol" | "address" | "statement"> {
   readonly ended_at: string;

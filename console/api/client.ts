@@ -1,8 +1,11 @@
-import type { Problem } from "./types.js";
+import type { Problem } from "./types.ts";
 
 export class ApiError extends Error {
-  constructor(readonly problem: Problem) {
+  readonly problem: Problem;
+
+  constructor(problem: Problem) {
     super(problem.detail);
+    this.problem = problem;
   }
 }
 

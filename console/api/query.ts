@@ -1,6 +1,6 @@
-import { type Api, problemOf, unreachable } from "./client.js";
-import { type QueryResult, ResultReader } from "./result-reader.js";
-import type { Json, JsonMap, Transactions } from "./types.js";
+import { type Api, problemOf, unreachable } from "./client.ts";
+import { type QueryResult, ResultReader } from "./result-reader.ts";
+import type { Json, JsonMap, Transactions } from "./types.ts";
 
 /** How long a cancelled statement may take to report its outcome before the connection is closed. */
 const CANCEL_WAIT_MS = 5_000;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ResultReader, ROWS_MAX } from "./result-reader.js";
+import { ResultReader, ROWS_MAX } from "./result-reader.ts";
 
 it("reads the same result wherever the chunks end", () => {
   const text = '{"columns":["a"]}\n["x\\n"]\n[2]\n{"error":{"code":"INVALID"}}\n';

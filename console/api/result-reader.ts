@@ -1,4 +1,4 @@
-import type { Json, Problem, Summary } from "./types.js";
+import type { Json, Problem, Summary } from "./types.ts";
 
 export const ROWS_MAX = 10_000;
 const CHARS_MAX = 16 * 1024 * 1024;

@@ -1,8 +1,8 @@
-import { type Api, ApiError, problemOf, unreachable } from "./client.js";
-import { findTagged, newRequestId, type QueryRequest } from "./query.js";
-import { type QueryResult, ResultReader } from "./result-reader.js";
-import { fromTyped, type Typed, toTypedMap } from "./typed-json.js";
-import type { PlanStep } from "./types.js";
+import { type Api, ApiError, problemOf, unreachable } from "./client.ts";
+import { findTagged, newRequestId, type QueryRequest } from "./query.ts";
+import { type QueryResult, ResultReader } from "./result-reader.ts";
+import { fromTyped, type Typed, toTypedMap } from "./typed-json.ts";
+import type { PlanStep } from "./types.ts";
 
 const BEGIN = "db/neo4j/query/v2/tx";
 const TYPED_JSON = "application/vnd.neo4j.query";

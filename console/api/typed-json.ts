@@ -1,6 +1,6 @@
 /** Converts between the `exact` format and the typed JSON of the Query API, which has transactions. */
-import { escapedKey, isList, isMap, plainKey, tagOf } from "../values/entities.js";
-import type { Json, JsonMap } from "./types.js";
+import { escapedKey, isList, isMap, plainKey, tagOf } from "../values/entities.ts";
+import type { Json, JsonMap } from "./types.ts";
 
 export interface Typed {
   readonly $type: string;

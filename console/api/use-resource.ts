@@ -1,6 +1,6 @@
 import { useCallback, useEffect, useState } from "preact/hooks";
-import { problemOf } from "./client.js";
-import type { Problem } from "./types.js";
+import { problemOf } from "./client.ts";
+import type { Problem } from "./types.ts";
 
 export interface Resource<T> {
   /** The last successful response. It is kept while later requests fail. */

@@ -1,11 +1,11 @@
 import { useEffect, useState } from "preact/hooks";
-import { Api, problemOf } from "../api/client.js";
-import type { Identity, Problem } from "../api/types.js";
-import { Failure, Loading } from "../ui/states.js";
-import { type Session, SessionContext } from "./session.js";
-import { Shell } from "./shell.js";
-import { Brand, SignIn } from "./sign-in.js";
-import { readStored, writeStored } from "./web-storage.js";
+import { Api, problemOf } from "../api/client.ts";
+import type { Identity, Problem } from "../api/types.ts";
+import { Failure, Loading } from "../ui/states.tsx";
+import { type Session, SessionContext } from "./session.ts";
+import { Shell } from "./shell.tsx";
+import { Brand, SignIn } from "./sign-in.tsx";
+import { readStored, writeStored } from "./web-storage.ts";
 
 type State =
   | { readonly kind: "connecting" }

@@ -1,7 +1,7 @@
 import { createContext } from "preact";
 import { useContext } from "preact/hooks";
-import type { Api } from "../api/client.js";
-import type { Identity } from "../api/types.js";
+import type { Api } from "../api/client.ts";
+import type { Identity } from "../api/types.ts";
 
 export interface Session {
   readonly api: Api;

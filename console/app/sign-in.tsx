@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import { Api, ApiError, basicAuthorization, needsNewPassword, problemOf } from "../api/client.js";
-import type { Problem } from "../api/types.js";
-import { Failure } from "../ui/states.js";
+import { Api, ApiError, basicAuthorization, needsNewPassword, problemOf } from "../api/client.ts";
+import type { Problem } from "../api/types.ts";
+import { Failure } from "../ui/states.tsx";
 
 export function Brand() {
   return (

@@ -1,4 +1,4 @@
-import { readStored, writeStored } from "./web-storage.js";
+import { readStored, writeStored } from "./web-storage.ts";
 
 const { dataset } = document.documentElement;
 

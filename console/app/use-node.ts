@@ -1,7 +1,7 @@
 import { useRef } from "preact/hooks";
-import { type Api, unreachable } from "../api/client.js";
-import type { ClusterStatus, OwnHealth } from "../api/types.js";
-import { type Resource, useResource } from "../api/use-resource.js";
+import { type Api, unreachable } from "../api/client.ts";
+import type { ClusterStatus, OwnHealth } from "../api/types.ts";
+import { type Resource, useResource } from "../api/use-resource.ts";
 
 const POLL_MS = 1_000;
 const HEALTH_TIMEOUT_MS = 5_000;

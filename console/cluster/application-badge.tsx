@@ -1,5 +1,5 @@
-import type { MemberApplication } from "../api/types.js";
-import { Badge, type Tone } from "../ui/card.js";
+import type { MemberApplication } from "../api/types.ts";
+import { Badge, type Tone } from "../ui/card.tsx";
 
 const STATES: Readonly<Record<string, readonly [Tone, string]>> = {
   serving: ["good", "serving"],

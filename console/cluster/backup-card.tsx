@@ -1,8 +1,8 @@
-import type { ClusterDiagnostics } from "../api/types.js";
-import type { Resource } from "../api/use-resource.js";
-import { Badge, Card, Facts } from "../ui/card.js";
-import { duration, number, time } from "../ui/format.js";
-import { Loaded } from "../ui/states.js";
+import type { ClusterDiagnostics } from "../api/types.ts";
+import type { Resource } from "../api/use-resource.ts";
+import { Badge, Card, Facts } from "../ui/card.tsx";
+import { duration, number, time } from "../ui/format.ts";
+import { Loaded } from "../ui/states.tsx";
 
 const TONES = { archiving: "good", starting: "warn", passive: "warn", failing: "bad" } as const;
 

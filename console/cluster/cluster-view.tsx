@@ -1,17 +1,17 @@
 import { useRef } from "preact/hooks";
-import type { Api } from "../api/client.js";
-import type { ClusterDiagnostics, HistoryEvent } from "../api/types.js";
-import { type Resource, useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import type { NodeState } from "../app/use-node.js";
-import { Card } from "../ui/card.js";
-import { Loaded, Loading } from "../ui/states.js";
-import { BackupCard } from "./backup-card.js";
-import { Figures } from "./figures.js";
-import { ProblemNotices } from "./problem-notices.js";
-import { Timeline } from "./timeline.js";
-import { Topology } from "./topology.js";
-import { VerificationCard } from "./verification-card.js";
+import type { Api } from "../api/client.ts";
+import type { ClusterDiagnostics, HistoryEvent } from "../api/types.ts";
+import { type Resource, useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import type { NodeState } from "../app/use-node.ts";
+import { Card } from "../ui/card.tsx";
+import { Loaded, Loading } from "../ui/states.tsx";
+import { BackupCard } from "./backup-card.tsx";
+import { Figures } from "./figures.tsx";
+import { ProblemNotices } from "./problem-notices.tsx";
+import { Timeline } from "./timeline.tsx";
+import { Topology } from "./topology.tsx";
+import { VerificationCard } from "./verification-card.tsx";
 
 const DIAGNOSTICS_POLL_MS = 2_000;
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { mergeEvents } from "./events.js";
-import { recentMinutes } from "./latency.js";
+import { mergeEvents } from "./events.ts";
+import { recentMinutes } from "./latency.ts";
 
 it("each term's leader appears once in the timeline, even if that leader is down", () => {
   const follows = (at: number, epoch: number) => ({

@@ -1,4 +1,4 @@
-import type { ClusterDiagnostics, HistoryEvent } from "../api/types.js";
+import type { ClusterDiagnostics, HistoryEvent } from "../api/types.ts";
 
 export interface MemberEvent extends HistoryEvent {
   readonly node: string;

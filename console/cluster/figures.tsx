@@ -1,8 +1,8 @@
 import type { ComponentChildren } from "preact";
-import type { ClusterDiagnostics } from "../api/types.js";
-import type { NodeState } from "../app/use-node.js";
-import { count, duration, number } from "../ui/format.js";
-import { recentMinutes } from "./latency.js";
+import type { ClusterDiagnostics } from "../api/types.ts";
+import type { NodeState } from "../app/use-node.ts";
+import { count, duration, number } from "../ui/format.ts";
+import { recentMinutes } from "./latency.ts";
 
 export interface ClusterProps {
   readonly node: NodeState;

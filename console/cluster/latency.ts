@@ -1,4 +1,4 @@
-import type { ClusterDiagnostics } from "../api/types.js";
+import type { ClusterDiagnostics } from "../api/types.ts";
 
 const MINUTES = 30;
 const MINUTE_MS = 60_000;

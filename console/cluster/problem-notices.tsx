@@ -1,6 +1,6 @@
-import type { NodeState } from "../app/use-node.js";
-import { capitalize, count } from "../ui/format.js";
-import { Notice } from "../ui/states.js";
+import type { NodeState } from "../app/use-node.ts";
+import { capitalize, count } from "../ui/format.ts";
+import { Notice } from "../ui/states.tsx";
 
 const TONES = {
   critical: "bad",

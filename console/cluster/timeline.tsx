@@ -1,10 +1,10 @@
 import { useState } from "preact/hooks";
-import type { ClusterDiagnostics } from "../api/types.js";
-import type { Resource } from "../api/use-resource.js";
-import { Card, type Tone } from "../ui/card.js";
-import { count, time } from "../ui/format.js";
-import { Empty, Loaded } from "../ui/states.js";
-import { isElection, type MemberEvent, mergeEvents } from "./events.js";
+import type { ClusterDiagnostics } from "../api/types.ts";
+import type { Resource } from "../api/use-resource.ts";
+import { Card, type Tone } from "../ui/card.tsx";
+import { count, time } from "../ui/format.ts";
+import { Empty, Loaded } from "../ui/states.tsx";
+import { isElection, type MemberEvent, mergeEvents } from "./events.ts";
 
 const PAGE_EVENTS = 12;
 

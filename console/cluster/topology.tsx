@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
-import { bytesText } from "../../pkg/base/bytes-text.js";
-import type { Member, MemberFiles, RemoteRegion } from "../api/types.js";
-import { hasRole, useSession } from "../app/session.js";
-import { Badge, Card, Facts, type Tone } from "../ui/card.js";
-import { useConfirm } from "../ui/confirm.js";
-import { count, duration, number } from "../ui/format.js";
-import { ApplicationBadge } from "./application-badge.js";
-import type { ClusterProps } from "./figures.js";
-import { type Transfer, TransferOutcome, transferring } from "./transfer.js";
+import { bytesText } from "../../pkg/base/bytes-text.ts";
+import type { Member, MemberFiles, RemoteRegion } from "../api/types.ts";
+import { hasRole, useSession } from "../app/session.ts";
+import { Badge, Card, Facts, type Tone } from "../ui/card.tsx";
+import { useConfirm } from "../ui/confirm.tsx";
+import { count, duration, number } from "../ui/format.ts";
+import { ApplicationBadge } from "./application-badge.tsx";
+import type { ClusterProps } from "./figures.tsx";
+import { type Transfer, TransferOutcome, transferring } from "./transfer.tsx";
 
 const MODES = {
   standalone: "Standalone",

@@ -1,7 +1,7 @@
-import type { Api } from "../api/client.js";
-import type { ClusterStatus, Member } from "../api/types.js";
-import type { Confirmation } from "../ui/confirm.js";
-import { Notice } from "../ui/states.js";
+import type { Api } from "../api/client.ts";
+import type { ClusterStatus, Member } from "../api/types.ts";
+import type { Confirmation } from "../ui/confirm.tsx";
+import { Notice } from "../ui/states.tsx";
 
 /** A transfer that the leader of `term` has accepted. */
 export interface Transfer {

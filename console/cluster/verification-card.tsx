@@ -1,10 +1,10 @@
-import type { ClusterDiagnostics, Comparison, VerificationRound } from "../api/types.js";
-import { type Resource, useResource } from "../api/use-resource.js";
-import { hasRole, useSession } from "../app/session.js";
-import { Badge, Card, Facts } from "../ui/card.js";
-import { useConfirm } from "../ui/confirm.js";
-import { number, time } from "../ui/format.js";
-import { Loaded } from "../ui/states.js";
+import type { ClusterDiagnostics, Comparison, VerificationRound } from "../api/types.ts";
+import { type Resource, useResource } from "../api/use-resource.ts";
+import { hasRole, useSession } from "../app/session.ts";
+import { Badge, Card, Facts } from "../ui/card.tsx";
+import { useConfirm } from "../ui/confirm.tsx";
+import { number, time } from "../ui/format.ts";
+import { Loaded } from "../ui/states.tsx";
 
 /** The response of `GET /admin/verify`. */
 interface FullCheck {

@@ -1,10 +1,10 @@
-import { Badge } from "../ui/card.js";
-import { time } from "../ui/format.js";
-import { isMap } from "../values/entities.js";
-import { type Conflict, isReport, propertyOf, type Write } from "./conflict.js";
-import { EntityLink } from "./entity-link.js";
-import { CURRENT_DATA, keeping, OTHER_VALUE, type Resolution } from "./resolutions.js";
-import { fieldsOf, type Version, Versions } from "./versions.js";
+import { Badge } from "../ui/card.tsx";
+import { time } from "../ui/format.ts";
+import { isMap } from "../values/entities.ts";
+import { type Conflict, isReport, propertyOf, type Write } from "./conflict.ts";
+import { EntityLink } from "./entity-link.tsx";
+import { CURRENT_DATA, keeping, OTHER_VALUE, type Resolution } from "./resolutions.tsx";
+import { fieldsOf, type Version, Versions } from "./versions.tsx";
 
 const KINDS: Readonly<Record<string, string>> = {
   value: "concurrent writes",

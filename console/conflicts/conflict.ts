@@ -1,5 +1,5 @@
-import type { EdgeSummary, NodeSummary } from "../../pkg/base/caption.js";
-import type { Json } from "../api/types.js";
+import type { EdgeSummary, NodeSummary } from "../../pkg/base/caption.ts";
+import type { Json } from "../api/types.ts";
 
 export interface Write {
   readonly origin: string;

@@ -1,10 +1,10 @@
-import type { Resource } from "../api/use-resource.js";
-import { hasRole, useSession } from "../app/session.js";
-import type { NodeState } from "../app/use-node.js";
-import { Card } from "../ui/card.js";
-import { Empty, Loaded, NeedsRole } from "../ui/states.js";
-import { RegionConflicts } from "./region-conflicts.js";
-import { Salvage } from "./salvage.js";
+import type { Resource } from "../api/use-resource.ts";
+import { hasRole, useSession } from "../app/session.ts";
+import type { NodeState } from "../app/use-node.ts";
+import { Card } from "../ui/card.tsx";
+import { Empty, Loaded, NeedsRole } from "../ui/states.tsx";
+import { RegionConflicts } from "./region-conflicts.tsx";
+import { Salvage } from "./salvage.tsx";
 
 export function ConflictsView({ node }: { readonly node: Resource<NodeState> }) {
   const { identity } = useSession();

@@ -1,10 +1,10 @@
-import { type EdgeSummary, type NodeSummary, summaryText } from "../../pkg/base/caption.js";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import { captionLabels, captionOf } from "../graph/caption.js";
-import { useGraphPreferences } from "../graph/preferences.js";
-import { entityHash } from "../query/entity-hash.js";
-import type { GraphNode } from "../values/entities.js";
+import { type EdgeSummary, type NodeSummary, summaryText } from "../../pkg/base/caption.ts";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import { captionLabels, captionOf } from "../graph/caption.ts";
+import { useGraphPreferences } from "../graph/preferences.ts";
+import { entityHash } from "../query/entity-hash.ts";
+import type { GraphNode } from "../values/entities.ts";
 
 /** Names an entity as the Query view does, and opens it there. */
 export function EntityLink({ entity }: { readonly entity: NodeSummary | EdgeSummary }) {

@@ -1,14 +1,14 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import { Card } from "../ui/card.js";
-import { useConfirm } from "../ui/confirm.js";
-import { Pager, useCursor } from "../ui/pager.js";
-import { Empty, Loaded, Notice } from "../ui/states.js";
-import { Tabs } from "../ui/tabs.js";
-import { type Conflict, isReport } from "./conflict.js";
-import { ConflictItem } from "./conflict-item.js";
-import type { Resolution } from "./resolutions.js";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import { Card } from "../ui/card.tsx";
+import { useConfirm } from "../ui/confirm.tsx";
+import { Pager, useCursor } from "../ui/pager.tsx";
+import { Empty, Loaded, Notice } from "../ui/states.tsx";
+import { Tabs } from "../ui/tabs.tsx";
+import { type Conflict, isReport } from "./conflict.ts";
+import { ConflictItem } from "./conflict-item.tsx";
+import type { Resolution } from "./resolutions.tsx";
 
 const POLL_MS = 2_000;
 const PAGE_ENTITIES = 25;

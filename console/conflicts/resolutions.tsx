@@ -1,10 +1,10 @@
 import type { ComponentChildren } from "preact";
-import { relatedConflicts } from "../../pkg/base/related-conflicts.js";
-import { ApiError } from "../api/client.js";
-import type { Json } from "../api/types.js";
-import { parseExactJson } from "../values/exact-json.js";
-import { literal } from "../values/literal.js";
-import { type Conflict, isReport, propertyOf, type Write } from "./conflict.js";
+import { relatedConflicts } from "../../pkg/base/related-conflicts.ts";
+import { ApiError } from "../api/client.ts";
+import type { Json } from "../api/types.ts";
+import { parseExactJson } from "../values/exact-json.ts";
+import { literal } from "../values/literal.ts";
+import { type Conflict, isReport, propertyOf, type Write } from "./conflict.ts";
 
 export interface Resolution {
   readonly title: string;

@@ -1,13 +1,13 @@
 import { useState } from "preact/hooks";
-import { sh } from "../../pkg/base/shell.js";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import type { NodeState } from "../app/use-node.js";
-import { Badge, Card } from "../ui/card.js";
-import { type Confirmation, useConfirm } from "../ui/confirm.js";
-import { count, number, time } from "../ui/format.js";
-import { Empty, Loaded, Notice } from "../ui/states.js";
-import { SalvagedWrites } from "./salvaged-writes.js";
+import { sh } from "../../pkg/base/shell.ts";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import type { NodeState } from "../app/use-node.ts";
+import { Badge, Card } from "../ui/card.tsx";
+import { type Confirmation, useConfirm } from "../ui/confirm.tsx";
+import { count, number, time } from "../ui/format.ts";
+import { Empty, Loaded, Notice } from "../ui/states.tsx";
+import { SalvagedWrites } from "./salvaged-writes.tsx";
 
 interface SalvageFile {
   readonly id: string;

@@ -1,13 +1,13 @@
-import { type Api, problemOf } from "../api/client.js";
-import type { Json, JsonMap } from "../api/types.js";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import { Badge } from "../ui/card.js";
-import { count, number } from "../ui/format.js";
-import { Pager, useCursor } from "../ui/pager.js";
-import { Loaded } from "../ui/states.js";
-import { isList, isMap } from "../values/entities.js";
-import { fieldsOf, type Version, Versions } from "./versions.js";
+import { type Api, problemOf } from "../api/client.ts";
+import type { Json, JsonMap } from "../api/types.ts";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import { Badge } from "../ui/card.tsx";
+import { count, number } from "../ui/format.ts";
+import { Pager, useCursor } from "../ui/pager.tsx";
+import { Loaded } from "../ui/states.tsx";
+import { isList, isMap } from "../values/entities.ts";
+import { fieldsOf, type Version, Versions } from "./versions.tsx";
 
 interface Entry {
   readonly index: number;

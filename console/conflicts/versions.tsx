@@ -1,8 +1,8 @@
 import type { ComponentChildren } from "preact";
-import type { Json, JsonMap } from "../api/types.js";
-import { count } from "../ui/format.js";
-import { isMap, plainKey } from "../values/entities.js";
-import { literal } from "../values/literal.js";
+import type { Json, JsonMap } from "../api/types.ts";
+import { count } from "../ui/format.ts";
+import { isMap, plainKey } from "../values/entities.ts";
+import { literal } from "../values/literal.ts";
 
 export interface Version {
   readonly title: ComponentChildren;

@@ -1,8 +1,8 @@
 import { useState } from "preact/hooks";
-import { keptRowCount, type QueryResult } from "../api/result-reader.js";
-import { number } from "../ui/format.js";
-import { Icon } from "../ui/icon.js";
-import { type FileFormat, FORMATS } from "./formats.js";
+import { keptRowCount, type QueryResult } from "../api/result-reader.ts";
+import { number } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { type FileFormat, FORMATS } from "./formats.ts";
 
 type FormatName = keyof typeof FORMATS;
 

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import type { Json } from "../api/types.js";
-import { parseExactJson } from "../values/exact-json.js";
-import { FORMATS } from "./formats.js";
+import type { Json } from "../api/types.ts";
+import { parseExactJson } from "../values/exact-json.ts";
+import { FORMATS } from "./formats.ts";
 
 it.each<[Json, string]>([
   [null, ""],

@@ -1,9 +1,9 @@
-import { toSpreadsheet } from "../../pkg/database/transfer/csv/spreadsheet.js";
-import { csvField } from "../../pkg/database/transfer/quoting.js";
-import type { Json } from "../api/types.js";
-import { isList, isMap, plainKey, tagOf } from "../values/entities.js";
-import { exactJsonText } from "../values/exact-json.js";
-import { literal } from "../values/literal.js";
+import { toSpreadsheet } from "../../pkg/database/transfer/csv/spreadsheet.ts";
+import { csvField } from "../../pkg/database/transfer/quoting.ts";
+import type { Json } from "../api/types.ts";
+import { isList, isMap, plainKey, tagOf } from "../values/entities.ts";
+import { exactJsonText } from "../values/exact-json.ts";
+import { literal } from "../values/literal.ts";
 
 export interface FileFormat {
   readonly mediaType: string;

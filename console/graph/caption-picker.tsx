@@ -1,6 +1,6 @@
-import { plainKey } from "../values/entities.js";
-import { type CaptionChoice, type CaptionChoices, captionLabels } from "./caption.js";
-import type { Layout } from "./layout.js";
+import { plainKey } from "../values/entities.ts";
+import { type CaptionChoice, type CaptionChoices, captionLabels } from "./caption.ts";
+import type { Layout } from "./layout.ts";
 
 interface PickerProps {
   /** Empty for the nodes without a label. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { JsonMap } from "../api/types.js";
-import { type CaptionChoice, captionOf } from "./caption.js";
+import type { JsonMap } from "../api/types.ts";
+import { type CaptionChoice, captionOf } from "./caption.ts";
 
 const UUID = "0b9c1f0e-5f0a-4c57-9d0e-3f6a1b2c3d4e";
 

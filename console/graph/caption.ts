@@ -1,7 +1,7 @@
-import { CAPTION_CHARS_MAX, captionKey } from "../../pkg/base/caption.js";
-import type { Json } from "../api/types.js";
-import { type GraphNode, isMap, tagOf } from "../values/entities.js";
-import { literal } from "../values/literal.js";
+import { CAPTION_CHARS_MAX, captionKey } from "../../pkg/base/caption.ts";
+import type { Json } from "../api/types.ts";
+import { type GraphNode, isMap, tagOf } from "../values/entities.ts";
+import { literal } from "../values/literal.ts";
 
 /** A property, by its key in the `exact` format; the element id; or the label. */
 export type CaptionChoice = `property:${string}` | "id" | "label";

@@ -1,4 +1,4 @@
-import type { PlacedEdge, Point } from "./layout.js";
+import type { PlacedEdge, Point } from "./layout.ts";
 
 export const NODE_RADIUS = 14;
 const LANE_WIDTH = 34;

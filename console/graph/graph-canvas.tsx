@@ -1,12 +1,12 @@
 import { useLayoutEffect, useState } from "preact/hooks";
-import { shorten } from "../ui/format.js";
-import { IconButton } from "../ui/icon.js";
-import { type CaptionChoices, captionOf } from "./caption.js";
-import { colorOf } from "./colors.js";
-import { edgeShape, NODE_RADIUS } from "./geometry.js";
-import { largestHubs } from "./hubs.js";
-import type { Layout, PlacedEdge, PlacedNode } from "./layout.js";
-import { useCamera } from "./use-camera.js";
+import { shorten } from "../ui/format.ts";
+import { IconButton } from "../ui/icon.tsx";
+import { type CaptionChoices, captionOf } from "./caption.ts";
+import { colorOf } from "./colors.ts";
+import { edgeShape, NODE_RADIUS } from "./geometry.ts";
+import { largestHubs } from "./hubs.ts";
+import type { Layout, PlacedEdge, PlacedNode } from "./layout.ts";
+import { useCamera } from "./use-camera.ts";
 
 export type Selection = PlacedNode | PlacedEdge;
 

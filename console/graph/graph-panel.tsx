@@ -1,15 +1,15 @@
 import { useMemo, useState } from "preact/hooks";
-import { type Api, problemOf } from "../api/client.js";
-import { readRows } from "../api/query.js";
-import { useSession } from "../app/session.js";
-import { count, number } from "../ui/format.js";
-import { Failure } from "../ui/states.js";
-import { entitiesIn, type Subgraph } from "../values/entities.js";
-import { GraphCanvas, type Selection } from "./graph-canvas.js";
-import { type Expansion, Inspector } from "./inspector.js";
-import { Layout, type PlacedNode } from "./layout.js";
-import { useGraphPreferences } from "./preferences.js";
-import { type Connections, useConnections } from "./use-connections.js";
+import { type Api, problemOf } from "../api/client.ts";
+import { readRows } from "../api/query.ts";
+import { useSession } from "../app/session.ts";
+import { count, number } from "../ui/format.ts";
+import { Failure } from "../ui/states.tsx";
+import { entitiesIn, type Subgraph } from "../values/entities.ts";
+import { GraphCanvas, type Selection } from "./graph-canvas.tsx";
+import { type Expansion, Inspector } from "./inspector.tsx";
+import { Layout, type PlacedNode } from "./layout.ts";
+import { useGraphPreferences } from "./preferences.ts";
+import { type Connections, useConnections } from "./use-connections.ts";
 
 /** Fewer than the layout holds, which leaves capacity for expanding nodes. */
 const INITIAL_NODES_MAX = 300;

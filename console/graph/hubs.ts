@@ -1,4 +1,4 @@
-import type { Layout, PlacedNode } from "./layout.js";
+import type { Layout, PlacedNode } from "./layout.ts";
 
 const HUBS_MAX = 16;
 /** The screen area of one caption, in pixels. */

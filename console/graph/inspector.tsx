@@ -1,15 +1,15 @@
-import type { Problem } from "../api/types.js";
-import { Facts } from "../ui/card.js";
-import { count, number } from "../ui/format.js";
-import { IconButton } from "../ui/icon.js";
-import { Failure } from "../ui/states.js";
-import { plainKey } from "../values/entities.js";
-import { literal } from "../values/literal.js";
-import { type CaptionChoice, type CaptionChoices, captionLabels, captionOf } from "./caption.js";
-import { CaptionPicker } from "./caption-picker.js";
-import { colorOf } from "./colors.js";
-import type { Selection } from "./graph-canvas.js";
-import { EDGES_MAX, type Layout, NODES_MAX, type PlacedNode } from "./layout.js";
+import type { Problem } from "../api/types.ts";
+import { Facts } from "../ui/card.tsx";
+import { count, number } from "../ui/format.ts";
+import { IconButton } from "../ui/icon.tsx";
+import { Failure } from "../ui/states.tsx";
+import { plainKey } from "../values/entities.ts";
+import { literal } from "../values/literal.ts";
+import { type CaptionChoice, type CaptionChoices, captionLabels, captionOf } from "./caption.ts";
+import { CaptionPicker } from "./caption-picker.tsx";
+import { colorOf } from "./colors.ts";
+import type { Selection } from "./graph-canvas.tsx";
+import { EDGES_MAX, type Layout, NODES_MAX, type PlacedNode } from "./layout.ts";
 
 const PROPERTIES_MAX = 200;
 

@@ -7,7 +7,7 @@ import {
   forceY,
   type SimulationNodeDatum,
 } from "d3-force";
-import type { GraphEdge, GraphNode, Subgraph } from "../values/entities.js";
+import type { GraphEdge, GraphNode, Subgraph } from "../values/entities.ts";
 
 export const NODES_MAX = 500;
 export const EDGES_MAX = 1_500;

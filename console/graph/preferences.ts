@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { readStored, readStoredList, writeStored } from "../app/web-storage.js";
-import type { CaptionChoice, CaptionChoices } from "./caption.js";
+import { readStored, readStoredList, writeStored } from "../app/web-storage.ts";
+import type { CaptionChoice, CaptionChoices } from "./caption.ts";
 
 const isChoice = (entry: unknown): entry is [string, CaptionChoice] =>
   Array.isArray(entry) && /^(?:id$|label$|property:)/.test(entry[1]);

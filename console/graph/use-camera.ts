@@ -1,6 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { type Camera, fitCamera } from "./geometry.js";
-import type { Layout, PlacedNode, Point } from "./layout.js";
+import { type Camera, fitCamera } from "./geometry.ts";
+import type { Layout, PlacedNode, Point } from "./layout.ts";
 
 /** A pointer that moves fewer pixels than this clicks instead of dragging. */
 const DRAG_PX = 4;

@@ -1,9 +1,9 @@
 import { useEffect, useState } from "preact/hooks";
-import { type Api, problemOf } from "../api/client.js";
-import { readRows } from "../api/query.js";
-import type { Problem } from "../api/types.js";
-import { entitiesIn } from "../values/entities.js";
-import { EDGES_MAX, type Layout } from "./layout.js";
+import { type Api, problemOf } from "../api/client.ts";
+import { readRows } from "../api/query.ts";
+import type { Problem } from "../api/types.ts";
+import { entitiesIn } from "../values/entities.ts";
+import { EDGES_MAX, type Layout } from "./layout.ts";
 
 const AMONG = `MATCH (a) WHERE elementId(a) IN $ids
 MATCH (a)-[r]->(b) WHERE elementId(b) IN $ids

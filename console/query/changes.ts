@@ -1,5 +1,5 @@
-import type { Summary } from "../api/types.js";
-import { count } from "../ui/format.js";
+import type { Summary } from "../api/types.ts";
+import { count } from "../ui/format.ts";
 
 /** Turns `nodesCreated: 2` into "2 nodes created". */
 export function changesOf(summary: Summary | undefined): readonly string[] {

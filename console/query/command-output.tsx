@@ -1,6 +1,6 @@
-import type { Listing, Output } from "../script/commands.js";
-import { Scroller } from "../ui/card.js";
-import { Empty } from "../ui/states.js";
+import type { Listing, Output } from "../script/commands.ts";
+import { Scroller } from "../ui/card.tsx";
+import { Empty } from "../ui/states.tsx";
 
 export function CommandOutput({ output }: { readonly output: Output }) {
   if (typeof output === "string") return <Empty icon="check" title={output} />;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { suggest } from "./completion.js";
+import { suggest } from "./completion.ts";
 
 const known = {
   labels: ["Person", "a`b"],

@@ -1,8 +1,8 @@
-import { printableText } from "../../pkg/base/printable.js";
-import { COMMAND_NAMES } from "../script/commands.js";
-import { quoteName } from "../values/literal.js";
-import { KEYWORDS, openBracket, QUOTED } from "./cypher-syntax.js";
-import type { Schema } from "./schema.js";
+import { printableText } from "../../pkg/base/printable.ts";
+import { COMMAND_NAMES } from "../script/commands.ts";
+import { quoteName } from "../values/literal.ts";
+import { KEYWORDS, openBracket, QUOTED } from "./cypher-syntax.ts";
+import type { Schema } from "./schema.ts";
 
 export interface Suggestions {
   /** The length of the text before the cursor that a suggestion replaces. */

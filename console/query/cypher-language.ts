@@ -5,8 +5,8 @@ import {
   syntaxHighlighting,
 } from "@codemirror/language";
 import { tags } from "@lezer/highlight";
-import { COMMAND_NAMES } from "../script/commands.js";
-import { KEYWORDS } from "./cypher-syntax.js";
+import { COMMAND_NAMES } from "../script/commands.ts";
+import { KEYWORDS } from "./cypher-syntax.ts";
 
 interface State {
   /** Matches up to the end of the string or comment that is open, which may span lines. */

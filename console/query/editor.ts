@@ -16,8 +16,8 @@ import {
   lineNumbers,
   placeholder,
 } from "@codemirror/view";
-import { suggest, type Vocabulary } from "./completion.js";
-import { cypher } from "./cypher-language.js";
+import { suggest, type Vocabulary } from "./completion.ts";
+import { cypher } from "./cypher-language.ts";
 
 export interface EditorHost {
   run(): void;

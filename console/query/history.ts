@@ -1,6 +1,6 @@
 import { useState } from "preact/hooks";
-import { readStoredList, writeStored } from "../app/web-storage.js";
-import { historyEntryOf } from "../script/passwords.js";
+import { readStoredList, writeStored } from "../app/web-storage.ts";
+import { historyEntryOf } from "../script/passwords.ts";
 
 const ENTRIES_MAX = 50;
 const CHARS_MAX = 20_000;

@@ -1,8 +1,8 @@
-import type { ExplicitTransaction } from "../api/transaction.js";
-import { useResource } from "../api/use-resource.js";
-import { time } from "../ui/format.js";
-import { Icon } from "../ui/icon.js";
-import type { Workbench } from "./use-workbench.js";
+import type { ExplicitTransaction } from "../api/transaction.ts";
+import { useResource } from "../api/use-resource.ts";
+import { time } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import type { Workbench } from "./use-workbench.ts";
 
 const POLL_MS = 2_000;
 

@@ -1,6 +1,6 @@
-import type { PlanStep } from "../api/types.js";
-import { Scroller } from "../ui/card.js";
-import { number } from "../ui/format.js";
+import type { PlanStep } from "../api/types.ts";
+import { Scroller } from "../ui/card.tsx";
+import { number } from "../ui/format.ts";
 
 type Guide = "blank" | "through" | "branch" | "last";
 

@@ -1,16 +1,16 @@
 import { useEffect, useMemo, useState } from "preact/hooks";
-import { hasRole, useSession } from "../app/session.js";
-import { Badge } from "../ui/card.js";
-import { count, duration, number } from "../ui/format.js";
-import { Icon } from "../ui/icon.js";
-import { Empty, Loading } from "../ui/states.js";
-import { OpenTransaction } from "./open-transaction.js";
-import { OVERVIEW } from "./sample-graph.js";
-import { SaveButton } from "./save-button.js";
-import { ScriptPanel } from "./script-panel.js";
-import { Sidebar } from "./sidebar.js";
-import type { Execution } from "./use-execution.js";
-import { useWorkbench, type Workbench } from "./use-workbench.js";
+import { hasRole, useSession } from "../app/session.ts";
+import { Badge } from "../ui/card.tsx";
+import { count, duration, number } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { Empty, Loading } from "../ui/states.tsx";
+import { OpenTransaction } from "./open-transaction.tsx";
+import { OVERVIEW } from "./sample-graph.ts";
+import { SaveButton } from "./save-button.tsx";
+import { ScriptPanel } from "./script-panel.tsx";
+import { Sidebar } from "./sidebar.tsx";
+import type { Execution } from "./use-execution.ts";
+import { useWorkbench, type Workbench } from "./use-workbench.ts";
 
 const RUN_KEYS = /Mac|iP/.test(navigator.userAgent) ? "⌘ Enter" : "Ctrl+Enter";
 const PROGRESS_MS = 200;

@@ -1,10 +1,10 @@
-import { printableJson } from "../../pkg/base/printable.js";
-import type { Json } from "../api/types.js";
-import { Scroller } from "../ui/card.js";
-import { number } from "../ui/format.js";
-import { Notice } from "../ui/states.js";
-import { exactJsonText } from "../values/exact-json.js";
-import { literal } from "../values/literal.js";
+import { printableJson } from "../../pkg/base/printable.ts";
+import type { Json } from "../api/types.ts";
+import { Scroller } from "../ui/card.tsx";
+import { number } from "../ui/format.ts";
+import { Notice } from "../ui/states.tsx";
+import { exactJsonText } from "../values/exact-json.ts";
+import { literal } from "../values/literal.ts";
 
 const CELL_CHARS_MAX = 1_000;
 const JSON_CHARS_MAX = 200_000;

@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import { useConfirm } from "../ui/confirm.js";
-import type { SavedQuery } from "./saved-queries.js";
-import type { Workbench } from "./use-workbench.js";
+import { useConfirm } from "../ui/confirm.tsx";
+import type { SavedQuery } from "./saved-queries.ts";
+import type { Workbench } from "./use-workbench.ts";
 
 const NAME_CHARS_MAX = 100;
 

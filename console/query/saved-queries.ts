@@ -1,7 +1,7 @@
 import { useState } from "preact/hooks";
-import { rejection } from "../api/client.js";
-import { readStoredList, writeStored } from "../app/web-storage.js";
-import { mayContainPassword } from "../script/passwords.js";
+import { rejection } from "../api/client.ts";
+import { readStoredList, writeStored } from "../app/web-storage.ts";
+import { mayContainPassword } from "../script/passwords.ts";
 
 export interface SavedQuery {
   readonly name: string;

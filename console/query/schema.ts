@@ -1,5 +1,5 @@
-import type { Api } from "../api/client.js";
-import { readRows } from "../api/query.js";
+import type { Api } from "../api/client.ts";
+import { readRows } from "../api/query.ts";
 
 export interface Schema {
   readonly nodes: number;

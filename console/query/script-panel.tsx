@@ -1,12 +1,12 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { redactPasswords } from "../../pkg/base/redact-passwords.js";
-import type { ScriptRun, Step } from "../script/script-run.js";
-import { Badge } from "../ui/card.js";
-import { count, number, shorten } from "../ui/format.js";
-import { Icon } from "../ui/icon.js";
-import { Pager } from "../ui/pager.js";
-import { changesOf } from "./changes.js";
-import { ResultPanel } from "./result-panel.js";
+import { redactPasswords } from "../../pkg/base/redact-passwords.ts";
+import type { ScriptRun, Step } from "../script/script-run.ts";
+import { Badge } from "../ui/card.tsx";
+import { count, number, shorten } from "../ui/format.ts";
+import { Icon } from "../ui/icon.tsx";
+import { Pager } from "../ui/pager.tsx";
+import { changesOf } from "./changes.ts";
+import { ResultPanel } from "./result-panel.tsx";
 
 const PAGE_STEPS = 100;
 

@@ -1,12 +1,12 @@
-import { colorOf } from "../graph/colors.js";
-import { useConfirm } from "../ui/confirm.js";
-import { count, number, shorten } from "../ui/format.js";
-import { IconButton } from "../ui/icon.js";
-import { Loaded } from "../ui/states.js";
-import { quoteName } from "../values/literal.js";
-import type { SavedQuery } from "./saved-queries.js";
-import type { Schema } from "./schema.js";
-import type { Workbench } from "./use-workbench.js";
+import { colorOf } from "../graph/colors.ts";
+import { useConfirm } from "../ui/confirm.tsx";
+import { count, number, shorten } from "../ui/format.ts";
+import { IconButton } from "../ui/icon.tsx";
+import { Loaded } from "../ui/states.tsx";
+import { quoteName } from "../values/literal.ts";
+import type { SavedQuery } from "./saved-queries.ts";
+import type { Schema } from "./schema.ts";
+import type { Workbench } from "./use-workbench.ts";
 
 const NAMES_MAX = 40;
 

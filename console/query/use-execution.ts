@@ -1,7 +1,7 @@
 import { useEffect, useRef, useState } from "preact/hooks";
-import type { Api } from "../api/client.js";
-import type { ExplicitTransaction } from "../api/transaction.js";
-import { type Script, ScriptRun } from "../script/script-run.js";
+import type { Api } from "../api/client.ts";
+import type { ExplicitTransaction } from "../api/transaction.ts";
+import { type Script, ScriptRun } from "../script/script-run.ts";
 
 export interface Execution {
   readonly isRunning: boolean;

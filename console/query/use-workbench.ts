@@ -1,19 +1,19 @@
 import { useEffect, useLayoutEffect, useRef, useState } from "preact/hooks";
-import type { JsonMap } from "../api/types.js";
-import { useResource } from "../api/use-resource.js";
-import { useSession } from "../app/session.js";
-import { inputsOf } from "../script/inputs.js";
-import type { Step } from "../script/script-run.js";
-import { isMap, plainKey } from "../values/entities.js";
-import { exactJsonText, parseExactJson } from "../values/exact-json.js";
-import { changesOf } from "./changes.js";
-import { Editor, type EditorHost } from "./editor.js";
-import { statementOfHash } from "./entity-hash.js";
-import { useHistory } from "./history.js";
-import { OVERVIEW, SAMPLE_GRAPH } from "./sample-graph.js";
-import { useSavedQueries } from "./saved-queries.js";
-import { loadSchema } from "./schema.js";
-import { useExecution } from "./use-execution.js";
+import type { JsonMap } from "../api/types.ts";
+import { useResource } from "../api/use-resource.ts";
+import { useSession } from "../app/session.ts";
+import { inputsOf } from "../script/inputs.ts";
+import type { Step } from "../script/script-run.ts";
+import { isMap, plainKey } from "../values/entities.ts";
+import { exactJsonText, parseExactJson } from "../values/exact-json.ts";
+import { changesOf } from "./changes.ts";
+import { Editor, type EditorHost } from "./editor.ts";
+import { statementOfHash } from "./entity-hash.ts";
+import { useHistory } from "./history.ts";
+import { OVERVIEW, SAMPLE_GRAPH } from "./sample-graph.ts";
+import { useSavedQueries } from "./saved-queries.ts";
+import { loadSchema } from "./schema.ts";
+import { useExecution } from "./use-execution.ts";
 
 /** @returns the parameters, or the reason why the text is not valid */
 function parseParameters(text: string): JsonMap | string {

@@ -4,13 +4,13 @@ import {
   SCHEMA_STATEMENTS,
   splitCommand,
   usedDatabase,
-} from "../../pkg/database/transfer/script/shell-commands.js";
-import { rejection } from "../api/client.js";
-import type { QueryResult } from "../api/result-reader.js";
-import type { Json, JsonMap } from "../api/types.js";
-import { entitiesIn, escapedKey, isMap, plainKey } from "../values/entities.js";
-import { parseExactJson } from "../values/exact-json.js";
-import { literal, quoteName } from "../values/literal.js";
+} from "../../pkg/database/transfer/script/shell-commands.ts";
+import { rejection } from "../api/client.ts";
+import type { QueryResult } from "../api/result-reader.ts";
+import type { Json, JsonMap } from "../api/types.ts";
+import { entitiesIn, escapedKey, isMap, plainKey } from "../values/entities.ts";
+import { parseExactJson } from "../values/exact-json.ts";
+import { literal, quoteName } from "../values/literal.ts";
 
 export interface Listing {
   readonly title: string;

@@ -1,8 +1,8 @@
 import {
   CypherStatementSplitter,
   type ShellInput,
-} from "../../pkg/database/transfer/script/cypher-splitter.js";
-import { withAliases } from "../../pkg/database/transfer/script/shell-commands.js";
+} from "../../pkg/database/transfer/script/cypher-splitter.ts";
+import { withAliases } from "../../pkg/database/transfer/script/shell-commands.ts";
 
 export interface ScriptInput extends ShellInput {
   /** Where `text` begins in the script. */

@@ -1,8 +1,8 @@
 /** Decides what may be written to the browser's storage. */
-import { passwordOffset } from "../../pkg/base/redact-passwords.js";
-import { SECRET_PARAMETER } from "../../pkg/database/transfer/script/shell-commands.js";
-import { QUOTED } from "../query/cypher-syntax.js";
-import { inputsOf, type ScriptInput } from "./inputs.js";
+import { passwordOffset } from "../../pkg/base/redact-passwords.ts";
+import { SECRET_PARAMETER } from "../../pkg/database/transfer/script/shell-commands.ts";
+import { QUOTED } from "../query/cypher-syntax.ts";
+import { inputsOf, type ScriptInput } from "./inputs.ts";
 
 /** An application's own password, as in `{password: 'x'}`, which the server treats as data. */
 const PASSWORD_PROPERTY = /(?:passw(?:or)?d|pwd)\w*[`'"\]]*\s*[:=]\s*['"]/i;

@@ -1,11 +1,11 @@
-import { type Api, ApiError, problemOf } from "../api/client.js";
-import { type QueryRequest, QueryRun } from "../api/query.js";
-import { KEPT_CHARS_MAX, type QueryResult, ResultReader } from "../api/result-reader.js";
-import { ExplicitTransaction } from "../api/transaction.js";
-import type { JsonMap, Problem } from "../api/types.js";
-import { QUOTED } from "../query/cypher-syntax.js";
-import { type CommandTarget, commandError, type Output, runCommand } from "./commands.js";
-import type { ScriptInput } from "./inputs.js";
+import { type Api, ApiError, problemOf } from "../api/client.ts";
+import { type QueryRequest, QueryRun } from "../api/query.ts";
+import { KEPT_CHARS_MAX, type QueryResult, ResultReader } from "../api/result-reader.ts";
+import { ExplicitTransaction } from "../api/transaction.ts";
+import type { JsonMap, Problem } from "../api/types.ts";
+import { QUOTED } from "../query/cypher-syntax.ts";
+import { type CommandTarget, commandError, type Output, runCommand } from "./commands.ts";
+import type { ScriptInput } from "./inputs.ts";
 
 export interface Script {
   readonly inputs: readonly ScriptInput[];

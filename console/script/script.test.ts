@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { inputsOf } from "./inputs.js";
-import { historyEntryOf, mayContainPassword } from "./passwords.js";
+import { inputsOf } from "./inputs.ts";
+import { historyEntryOf, mayContainPassword } from "./passwords.ts";
 
 it("finds each statement's place in the script, past comments, strings and repetitions", () => {
   const script =

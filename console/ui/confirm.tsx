@@ -1,8 +1,8 @@
 import type { ComponentChildren } from "preact";
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
-import { problemOf } from "../api/client.js";
-import type { Problem } from "../api/types.js";
-import { Failure } from "./states.js";
+import { problemOf } from "../api/client.ts";
+import type { Problem } from "../api/types.ts";
+import { Failure } from "./states.tsx";
 
 export interface Confirmation {
   readonly title: string;

@@ -1,5 +1,5 @@
 import { useState } from "preact/hooks";
-import { IconButton } from "./icon.js";
+import { IconButton } from "./icon.tsx";
 
 interface PagerProps {
   readonly label: string;

@@ -1,5 +1,5 @@
 import { options } from "preact";
-import { printableText } from "../../pkg/base/printable.js";
+import { printableText } from "../../pkg/base/printable.ts";
 
 /**
  * Escapes control characters in every text node and tooltip, so that a stored value cannot reorder

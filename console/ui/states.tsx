@@ -1,7 +1,7 @@
 import type { ComponentChildren } from "preact";
-import type { Problem } from "../api/types.js";
-import type { Resource } from "../api/use-resource.js";
-import { Icon, type IconName } from "./icon.js";
+import type { Problem } from "../api/types.ts";
+import type { Resource } from "../api/use-resource.ts";
+import { Icon, type IconName } from "./icon.tsx";
 
 interface EmptyProps {
   readonly icon: IconName;

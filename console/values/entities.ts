@@ -1,4 +1,4 @@
-import type { Json, JsonMap } from "../api/types.js";
+import type { Json, JsonMap } from "../api/types.ts";
 
 export interface GraphNode {
   readonly id: string;

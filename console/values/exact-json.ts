@@ -1,4 +1,4 @@
-import type { Json } from "../api/types.js";
+import type { Json } from "../api/types.ts";
 
 const STRING_OR_NUMBER = /"[^"\\]*(?:\\.[^"\\]*)*"|-?\d[\d.eE+-]*/g;
 

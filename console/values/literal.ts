@@ -1,4 +1,4 @@
-import type { Json, JsonMap } from "../api/types.js";
+import type { Json, JsonMap } from "../api/types.ts";
 import {
   type GraphEdge,
   type GraphNode,
@@ -7,7 +7,7 @@ import {
   plainKey,
   type Subgraph,
   tagOf,
-} from "./entities.js";
+} from "./entities.ts";
 
 /** Quotes a label, type or key for a Cypher statement, if it needs quotes. */
 export function quoteName(name: string): string {

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { entitiesIn } from "./entities.js";
-import { parseExactJson } from "./exact-json.js";
-import { literal } from "./literal.js";
+import { entitiesIn } from "./entities.ts";
+import { parseExactJson } from "./exact-json.ts";
+import { literal } from "./literal.ts";
 
 it("every 64-bit integer is shown with the digits that were typed", async () => {
   const integers = fc.bigInt({ min: -(2n ** 63n), max: 2n ** 63n - 1n });

@@ -2,7 +2,7 @@ import { createServer, type IncomingMessage } from "node:http";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import { openStateMachine, ReplicationError } from "nornic-replication";
-import { type Command, keyValue } from "./key-value.js";
+import { type Command, keyValue } from "./key-value.ts";
 
 const STATUS: Readonly<Record<string, number>> = {
   INVALID: 400,

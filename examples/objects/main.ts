@@ -29,11 +29,15 @@ const print = (line: string) => process.stdout.write(`${line}\n`);
 
 /** The application's object API on top of the replicator. */
 class Objects {
-  constructor(
-    readonly replicator: Replicator,
-    readonly catalogue: ObjectCatalogue,
-    readonly leases: ObjectLeases,
-  ) {}
+  readonly replicator: Replicator;
+  readonly catalogue: ObjectCatalogue;
+  readonly leases: ObjectLeases;
+
+  constructor(replicator: Replicator, catalogue: ObjectCatalogue, leases: ObjectLeases) {
+    this.replicator = replicator;
+    this.catalogue = catalogue;
+    this.leases = leases;
+  }
 
   async write(operation: ObjectOperation) {
     const { index, result } = await this.replicator.apply(encodeObjectOperation(operation));

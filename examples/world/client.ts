@@ -1,4 +1,4 @@
-import type { Command } from "./data.js";
+import type { Command } from "./data.ts";
 
 interface Page<T> {
   readonly items: readonly T[];

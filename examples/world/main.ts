@@ -1,5 +1,5 @@
 import { parseArgs } from "node:util";
-import { WorldClient } from "./client.js";
+import { WorldClient } from "./client.ts";
 import {
   borderCommands,
   type Command,
@@ -8,8 +8,8 @@ import {
   INDEXES,
   readCities,
   readCountries,
-} from "./data.js";
-import { tour } from "./tour.js";
+} from "./data.ts";
+import { tour } from "./tour.ts";
 
 const HELP = `Loads countries, borders and cities into a node, then runs sample queries.
   --endpoint URL  the node's HTTP address (default: http://127.0.0.1:7474)

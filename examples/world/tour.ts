@@ -1,5 +1,5 @@
-import type { WorldClient, WorldNode } from "./client.js";
-import { countryId } from "./data.js";
+import type { WorldClient, WorldNode } from "./client.ts";
+import { countryId } from "./data.ts";
 
 const name = (node: WorldNode): string => String(node.properties.name);
 const sorted = (names: readonly string[]): string => [...names].sort().join(", ");

@@ -1,18 +1,18 @@
-import type { JsonValue, Position } from "../base/index.js";
-import type { ApplicationStatus } from "../replication/client/application-status.js";
-import type { ClusterApplication } from "../replication/client/cluster-application.js";
-import type { Health, ReplicatorEvent } from "../replication/index.js";
-import type { ConflictEvent } from "../replication/ports/conflict-events.js";
-import type { SnapshotReader } from "../replication/ports/index.js";
-import type { ReadLevel } from "../replication/replicator.js";
-import type { AdminAction } from "../replication/requests.js";
-import type { Admission } from "./admission.js";
-import type { AuditLog } from "./auth/audit-log.js";
-import type { Authenticator } from "./auth/authentication.js";
-import type { ServiceLimits } from "./limits.js";
-import type { RequestMemory } from "./memory/request-memory.js";
-import type { CheckName, CheckResult } from "./monitoring/health-checks.js";
-import type { HistoryEntry } from "./monitoring/history.js";
+import type { JsonValue, Position } from "../base/index.ts";
+import type { ApplicationStatus } from "../replication/client/application-status.ts";
+import type { ClusterApplication } from "../replication/client/cluster-application.ts";
+import type { Health, ReplicatorEvent } from "../replication/index.ts";
+import type { ConflictEvent } from "../replication/ports/conflict-events.ts";
+import type { SnapshotReader } from "../replication/ports/index.ts";
+import type { ReadLevel } from "../replication/replicator.ts";
+import type { AdminAction } from "../replication/requests.ts";
+import type { Admission } from "./admission.ts";
+import type { AuditLog } from "./auth/audit-log.ts";
+import type { Authenticator } from "./auth/authentication.ts";
+import type { ServiceLimits } from "./limits.ts";
+import type { RequestMemory } from "./memory/request-memory.ts";
+import type { CheckName, CheckResult } from "./monitoring/health-checks.ts";
+import type { HistoryEntry } from "./monitoring/history.ts";
 
 /** An event for `onEvent` listeners: a replicator event, a conflict, or a change in lag. */
 export type ServiceEvent =

@@ -1,21 +1,21 @@
-import { byteBudget, once } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import type { Receipt, ReplicatorClient } from "../replication/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { Logger, Metrics } from "../runtime/index.js";
-import { processMemoryPlan } from "../runtime/node/process-memory.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { type AdminServiceDeps, NodeAdminService } from "./admin-service.js";
-import { clusterDeps } from "./cluster-deps.js";
-import { FrontEndAddresses } from "./front-end-addresses.js";
-import type { AdminExtension } from "./http/admin-server.js";
-import type { HttpServer } from "./http/listener.js";
-import { authenticationOf, reloadTokens } from "./listeners/authentication.js";
-import { clientTlsOf, renewedClientTls } from "./listeners/client-tls.js";
-import { listenAdmin } from "./listeners/listen-http.js";
-import { RequestMemory } from "./memory/request-memory.js";
-import { Monitoring } from "./monitoring/monitoring.js";
-import type { OpenAdminService } from "./open-admin-service.js";
+import { byteBudget, once } from "../base/index.ts";
+import type { Config } from "../config/index.ts";
+import type { Receipt, ReplicatorClient } from "../replication/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { Logger, Metrics } from "../runtime/index.ts";
+import { processMemoryPlan } from "../runtime/node/process-memory.ts";
+import { systemClock, systemTimers } from "../runtime/node/time.ts";
+import { type AdminServiceDeps, NodeAdminService } from "./admin-service.ts";
+import { clusterDeps } from "./cluster-deps.ts";
+import { FrontEndAddresses } from "./front-end-addresses.ts";
+import type { AdminExtension } from "./http/admin-server.ts";
+import type { HttpServer } from "./http/listener.ts";
+import { authenticationOf, reloadTokens } from "./listeners/authentication.ts";
+import { clientTlsOf, renewedClientTls } from "./listeners/client-tls.ts";
+import { listenAdmin } from "./listeners/listen-http.ts";
+import { RequestMemory } from "./memory/request-memory.ts";
+import { Monitoring } from "./monitoring/monitoring.ts";
+import type { OpenAdminService } from "./open-admin-service.ts";
 
 export type ExtendAdmin = (metrics: Metrics) => Promise<AdminExtension>;
 
@@ -91,7 +91,7 @@ export async function openAdminListener(node: AdminListenerDeps): Promise<AdminL
       metrics: monitoring.metrics,
       observeWrite: (write) => service.observeWrite(write),
       async acceptLocal(socket) {
-        local ??= import("./listeners/local-server.js").then(({ createLocalServer }) =>
+        local ??= import("./listeners/local-server.ts").then(({ createLocalServer }) =>
           createLocalServer({ ...listening, httpOf: (id) => addresses.of(id) }, extension),
         );
         (await local).accept(socket);

@@ -1,33 +1,33 @@
-import type { JsonValue, Position } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.js";
+import type { JsonValue, Position } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import { type ApplicationStatus, applicationOf } from "../replication/client/application-status.ts";
 import {
   type ClusterApplication,
   clusterApplicationOf,
-} from "../replication/client/cluster-application.js";
-import type { ReplicatorClient } from "../replication/client/replicator-client.js";
-import { sendAdminCommand } from "../replication/client/send.js";
-import { withProblems } from "../replication/health/verdict.js";
+} from "../replication/client/cluster-application.ts";
+import type { ReplicatorClient } from "../replication/client/replicator-client.ts";
+import { sendAdminCommand } from "../replication/client/send.ts";
+import { withProblems } from "../replication/health/verdict.ts";
 import {
   type Health,
   type Receipt,
   ReplicationError,
   type Replicator,
-} from "../replication/index.js";
-import { damageText, isValidContent } from "../replication/ports/content.js";
-import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
-import { StateMachineError } from "../replication/ports/state-machine.js";
-import type { ReadLevel } from "../replication/replicator.js";
-import type { AdminAction } from "../replication/requests.js";
-import type { Metrics, RuntimeDeps } from "../runtime/index.js";
-import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.js";
-import { Admission } from "./admission.js";
-import { AuditLog } from "./auth/audit-log.js";
-import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.js";
-import type { UserSource } from "./auth/stored-users.js";
-import { SERVICE_LIMITS, type ServiceLimits } from "./limits.js";
-import type { RequestMemory } from "./memory/request-memory.js";
-import { EventBroadcaster } from "./monitoring/event-broadcaster.js";
+} from "../replication/index.ts";
+import { damageText, isValidContent } from "../replication/ports/content.ts";
+import type { SnapshotReader, StateMachine } from "../replication/ports/index.ts";
+import { StateMachineError } from "../replication/ports/state-machine.ts";
+import type { ReadLevel } from "../replication/replicator.ts";
+import type { AdminAction } from "../replication/requests.ts";
+import type { Metrics, RuntimeDeps } from "../runtime/index.ts";
+import type { AdminService, ReplicasReport, ServiceEvent, VerifyReport } from "./admin-api.ts";
+import { Admission } from "./admission.ts";
+import { AuditLog } from "./auth/audit-log.ts";
+import { type AuthenticationPolicy, Authenticator } from "./auth/authentication.ts";
+import type { UserSource } from "./auth/stored-users.ts";
+import { SERVICE_LIMITS, type ServiceLimits } from "./limits.ts";
+import type { RequestMemory } from "./memory/request-memory.ts";
+import { EventBroadcaster } from "./monitoring/event-broadcaster.ts";
 import {
   CHECK_NAMES,
   type CheckName,
@@ -36,13 +36,13 @@ import {
   resultsOf,
   runChecks,
   workerProblems,
-} from "./monitoring/health-checks.js";
-import { History } from "./monitoring/history.js";
-import { countLeaderChanges } from "./monitoring/leader-changes.js";
-import { ReplicationGauges } from "./monitoring/replication-gauges.js";
-import { WriteMetrics } from "./monitoring/write-metrics.js";
-import type { CanRead } from "./read-availability.js";
-import { VerificationRunner } from "./verification-runner.js";
+} from "./monitoring/health-checks.ts";
+import { History } from "./monitoring/history.ts";
+import { countLeaderChanges } from "./monitoring/leader-changes.ts";
+import { ReplicationGauges } from "./monitoring/replication-gauges.ts";
+import { WriteMetrics } from "./monitoring/write-metrics.ts";
+import type { CanRead } from "./read-availability.ts";
+import { VerificationRunner } from "./verification-runner.ts";
 
 export interface AdminServiceDeps extends RuntimeDeps, Pick<HealthSources, "workers"> {
   readonly replicator: Replicator & Pick<ReplicatorClient, "order" | "onConflict" | "read">;

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../replication/index.js";
+import { ReplicationError } from "../replication/index.ts";
 
 /**
  * Admission control: counts requests and bytes in flight. At a limit, new work is refused with

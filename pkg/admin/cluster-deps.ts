@@ -1,9 +1,9 @@
-import { isActiveActive } from "../config/config.js";
-import type { Config } from "../config/index.js";
-import { sendAdminCommand } from "../replication/client/send.js";
-import type { Health, ReplicatorClient } from "../replication/index.js";
-import type { ReplicasReport } from "./admin-api.js";
-import { readAvailability } from "./read-availability.js";
+import { isActiveActive } from "../config/config.ts";
+import type { Config } from "../config/index.ts";
+import { sendAdminCommand } from "../replication/client/send.ts";
+import type { Health, ReplicatorClient } from "../replication/index.ts";
+import type { ReplicasReport } from "./admin-api.ts";
+import { readAvailability } from "./read-availability.ts";
 
 /** Short, so that a failing leader does not delay health requests. */
 const LEADER_TIMEOUT_MS = 1_000;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../test/support/index.js";
-import type { JsonValue } from "../base/index.js";
-import type { ReplicatorEvent } from "../replication/index.js";
-import { FrontEndAddresses } from "./front-end-addresses.js";
+import { VirtualTime } from "../../test/support/index.ts";
+import type { JsonValue } from "../base/index.ts";
+import type { ReplicatorEvent } from "../replication/index.ts";
+import { FrontEndAddresses } from "./front-end-addresses.ts";
 
 const REFRESH_MS = 5_000;
 

@@ -1,6 +1,6 @@
-import type { JsonValue } from "../base/index.js";
-import type { ReplicatorClient } from "../replication/index.js";
-import type { Cancel, Timers } from "../runtime/index.js";
+import type { JsonValue } from "../base/index.ts";
+import type { ReplicatorClient } from "../replication/index.ts";
+import type { Cancel, Timers } from "../runtime/index.ts";
 
 /** Members may join, leave or restart on other ports. */
 const REFRESH_MS = 5_000;

@@ -1,7 +1,7 @@
-import type { ReplicatorClient } from "../replication/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { AdminService } from "./admin-api.js";
-import type { AdminServiceDeps, NodeAdminService } from "./admin-service.js";
+import type { ReplicatorClient } from "../replication/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { AdminService } from "./admin-api.ts";
+import type { AdminServiceDeps, NodeAdminService } from "./admin-service.ts";
 
 export type OpenAdminService = (
   deps: AdminServiceDeps & {

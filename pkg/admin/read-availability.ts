@@ -1,6 +1,6 @@
-import type { Config } from "../config/index.js";
-import type { Health, Replicator } from "../replication/index.js";
-import { isLocalLevel } from "../replication/replicator.js";
+import type { Config } from "../config/index.ts";
+import type { Health, Replicator } from "../replication/index.ts";
+import { isLocalLevel } from "../replication/replicator.ts";
 
 /** Reads wait for an election, so a proxy should not drop every member during one. */
 const ELECTIONS_AWAITED = 3;

@@ -1,6 +1,6 @@
-import { isError } from "../base/built-ins.js";
-import type { Clock } from "../runtime/index.js";
-import type { VerificationState, VerifyReport } from "./admin-api.js";
+import { isError } from "../base/built-ins.ts";
+import type { Clock } from "../runtime/index.ts";
+import type { VerificationState, VerifyReport } from "./admin-api.ts";
 
 /** Runs one verification at a time. Concurrent callers share its result. */
 export class VerificationRunner {

@@ -1,8 +1,8 @@
 /** The entry point `nornic-replication/better-sqlite3`. `tools/driver-types.mjs` declares it. */
 
-import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
-import { betterSqlite3Module } from "../sqlite/drivers/better-sqlite3/module.js";
-import { nodeOf } from "../wiring/sqlite/application/process-node.js";
+import { guardAddonOpens } from "../files/unlisted/guard-drivers.ts";
+import { betterSqlite3Module } from "../sqlite/drivers/better-sqlite3/module.ts";
+import { nodeOf } from "../wiring/sqlite/application/process-node.ts";
 
 guardAddonOpens();
 const Database = betterSqlite3Module(nodeOf);

@@ -1,15 +1,15 @@
-import type { AnyReplicator } from "../replication/client/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { WriterPortSource } from "../state-machine/state-machine-port.js";
-import { createReplicatorOn } from "../wiring/create-replicator.js";
-import { nodeSystem } from "../wiring/node-system.js";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { WriterPortSource } from "../state-machine/state-machine-port.ts";
+import { createReplicatorOn } from "../wiring/create-replicator.ts";
+import { nodeSystem } from "../wiring/node-system.ts";
 import {
   type NodeSource,
   type OpenOptions,
   readArguments,
   toConfig,
-} from "../wiring/settings/config-sources.js";
-import { kindOf } from "./kind-of.js";
+} from "../wiring/settings/config-sources.ts";
+import { kindOf } from "./kind-of.ts";
 
 /**
  * Builds the replicator of the configured mode. It takes ownership of the state machine, which

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import * as storage from "./storage.js";
+import * as storage from "./storage.ts";
 
 type Encode = (value: never) => { readonly data: Uint8Array };
 

@@ -3,14 +3,14 @@
  * files of the other packages are internal.
  */
 
-export type { LogIndex, NodeId, Position, RequestId, Term } from "../base/index.js";
+export type { LogIndex, NodeId, Position, RequestId, Term } from "../base/index.ts";
 export {
   type Config,
   ConfigError,
   type LoadedConfig,
   type LoadOptions,
-} from "../config/index.js";
-export { Graph, type GraphWrites } from "../database/embedded/graph.js";
+} from "../config/index.ts";
+export { Graph, type GraphWrites } from "../database/embedded/graph.ts";
 export type {
   Condition,
   FindQuery,
@@ -21,10 +21,10 @@ export type {
   QueryAnswer,
   QueryOptions,
   Transaction,
-} from "../database/embedded/index.js";
-export { type OpenGraphOptions, openGraph } from "../database/embedded/open-graph.js";
-export { QueryError } from "../database/session/cypher/error.js";
-export { TransferError } from "../database/transfer/errors.js";
+} from "../database/embedded/index.ts";
+export { type OpenGraphOptions, openGraph } from "../database/embedded/open-graph.ts";
+export { QueryError } from "../database/session/cypher/error.ts";
+export { TransferError } from "../database/transfer/errors.ts";
 export type {
   BadRow,
   ExportOptions,
@@ -35,7 +35,7 @@ export type {
   ImportResult,
   ImportSource,
   Progress as TransferProgress,
-} from "../database/transfer/index.js";
+} from "../database/transfer/index.ts";
 export {
   type AnyReplicator,
   type CompactionResult,
@@ -66,8 +66,8 @@ export {
   type TransferResult,
   type UpgradeStatus,
   type VerificationResult,
-} from "../replication/client/index.js";
-export { type Command, CommandType } from "../replication/command.js";
+} from "../replication/client/index.ts";
+export { type Command, CommandType } from "../replication/command.ts";
 export {
   type ApplicationError,
   ERROR_CODES,
@@ -75,9 +75,9 @@ export {
   type ErrorDetails,
   type Outcome,
   ReplicationError,
-} from "../replication/errors.js";
-export type { FailoverEvent } from "../replication/failover-log.js";
-export type { Divergence } from "../replication/health-types.js";
+} from "../replication/errors.ts";
+export type { FailoverEvent } from "../replication/failover-log.ts";
+export type { Divergence } from "../replication/health-types.ts";
 export type {
   ApplyOptions,
   Bookmark,
@@ -103,19 +103,19 @@ export type {
   Replicator,
   ReplicatorEvent,
   WriteOptions,
-} from "../replication/index.js";
-export type { ConflictEvent } from "../replication/ports/conflict-events.js";
+} from "../replication/index.ts";
+export type { ConflictEvent } from "../replication/ports/conflict-events.ts";
 export type {
   ApplyResult,
   Digest,
   Entry,
   SnapshotReader,
   StateMachine,
-} from "../replication/ports/index.js";
-export { StateMachineError } from "../replication/ports/index.js";
-export type { OfflineState, StateKindDescriptor } from "../replication/ports/state-kind.js";
-export type { AnyBookmark, StateReadOptions } from "../replication/replicator.js";
-export type { KeepReplicaResult } from "../replication/verification/report.js";
+} from "../replication/ports/index.ts";
+export { StateMachineError } from "../replication/ports/index.ts";
+export type { OfflineState, StateKindDescriptor } from "../replication/ports/state-kind.ts";
+export type { AnyBookmark, StateReadOptions } from "../replication/replicator.ts";
+export type { KeepReplicaResult } from "../replication/verification/report.ts";
 export type {
   Address,
   ConnectOptions,
@@ -129,7 +129,7 @@ export type {
   Stream,
   StreamHandlers,
   TlsOptions,
-} from "../runtime/index.js";
+} from "../runtime/index.ts";
 export {
   type ApplicationHandle,
   type ApplicationNode,
@@ -155,20 +155,20 @@ export {
   type WatchEvent,
   type WatchOptions,
   withChecks,
-} from "../state-machine/index.js";
-export type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.js";
-export { openStateMachine } from "../wiring/open-state-machine.js";
-export type { CreateReplicatorOptions } from "../wiring/replicator-options.js";
+} from "../state-machine/index.ts";
+export type { NodeHandle, ReadyOptions } from "../state-machine/node-handle.ts";
+export { openStateMachine } from "../wiring/open-state-machine.ts";
+export type { CreateReplicatorOptions } from "../wiring/replicator-options.ts";
 export {
   type ConfigSources,
   loadConfig,
   type NodeSource,
   type OpenOptions,
-} from "../wiring/settings/config-sources.js";
-export { createReplicator } from "./create-replicator.js";
+} from "../wiring/settings/config-sources.ts";
+export { createReplicator } from "./create-replicator.ts";
 export {
   openReplicator,
   type ReplicatorHandle,
   type ReplicatorNode,
   type StorageOptions,
-} from "./open-replicator.js";
+} from "./open-replicator.ts";

@@ -1,7 +1,7 @@
-import { GRAPH_KIND } from "../database/wiring/graph-kind.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import { OWN_KIND, ownKind } from "../wiring/kinds/own.js";
-import type { StateKind } from "../wiring/kinds/state-kind.js";
+import { GRAPH_KIND } from "../database/wiring/graph-kind.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import { OWN_KIND, ownKind } from "../wiring/kinds/own.ts";
+import type { StateKind } from "../wiring/kinds/state-kind.ts";
 
 /** The kind of a state machine that an application passes in. */
 export function kindOf(machine: StateMachine): StateKind {

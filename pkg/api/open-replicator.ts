@@ -1,25 +1,25 @@
-import { type Awaitable, closeAllInOrder } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import { pendingRejoin } from "../data-dir/rejoin.js";
-import { recordStartFailure } from "../data-dir/start-failure.js";
-import { ReplicationError } from "../replication/errors.js";
-import { WRITE_OPTIONS } from "../replication/options/call-options.js";
-import { matching, misplaced } from "../replication/options/rules.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { Replicator } from "../replication/replicator.js";
-import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.js";
-import type { SqliteStorage } from "../storage/index.js";
-import type { StateKind } from "../wiring/kinds/state-kind.js";
-import { nodeSystem } from "../wiring/node-system.js";
-import { openNode, type Replica, withReplica } from "../wiring/open-node.js";
+import { type Awaitable, closeAllInOrder } from "../base/index.ts";
+import type { Config } from "../config/index.ts";
+import { pendingRejoin } from "../data-dir/rejoin.ts";
+import { recordStartFailure } from "../data-dir/start-failure.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { WRITE_OPTIONS } from "../replication/options/call-options.ts";
+import { matching, misplaced } from "../replication/options/rules.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import { BaseNode, type Fence, type NodeHandle } from "../state-machine/node-handle.ts";
+import type { SqliteStorage } from "../storage/index.ts";
+import type { StateKind } from "../wiring/kinds/state-kind.ts";
+import { nodeSystem } from "../wiring/node-system.ts";
+import { openNode, type Replica, withReplica } from "../wiring/open-node.ts";
 import {
   type NodeArguments,
   type NodeSource,
   type OpenOptions,
   readArguments,
   toConfig,
-} from "../wiring/settings/config-sources.js";
-import { kindOf } from "./kind-of.js";
+} from "../wiring/settings/config-sources.ts";
+import { kindOf } from "./kind-of.ts";
 
 type Writes = Pick<Replicator, "apply" | "applyBatch">;
 
@@ -102,7 +102,7 @@ export async function openReplicator(
   // Loaded on demand: an application with its own state machine does not need the graph.
   const { replicator, storage, start, close }: Prepared = await (options.storage
     ? prepareOwn(config, options.storage, options)
-    : (await import("../database/wiring/prepare-node.js")).prepareNode(config, options));
+    : (await import("../database/wiring/prepare-node.ts")).prepareNode(config, options));
   try {
     await start();
   } catch (error) {

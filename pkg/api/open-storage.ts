@@ -1,14 +1,14 @@
 /** The published openers of the built-in stores, which check their options. */
 
-import { ReplicationError } from "../replication/errors.js";
-import { OptionChecker, type OptionRules } from "../replication/options/checker.js";
-import { ANY, COUNT, FUNCTION, INTERNAL, oneOf, STRING } from "../replication/options/rules.js";
-import { toLogger } from "../runtime/index.js";
-import { warningLogger } from "../runtime/node/warning-logger.js";
-import * as objects from "../storage/objects/open-object-catalogue.js";
-import * as region from "../storage/open-region-storage.js";
-import * as graph from "../storage/open-sqlite-storage.js";
-import type { SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
+import { ReplicationError } from "../replication/errors.ts";
+import { OptionChecker, type OptionRules } from "../replication/options/checker.ts";
+import { ANY, COUNT, FUNCTION, INTERNAL, oneOf, STRING } from "../replication/options/rules.ts";
+import { toLogger } from "../runtime/index.ts";
+import { warningLogger } from "../runtime/node/warning-logger.ts";
+import * as objects from "../storage/objects/open-object-catalogue.ts";
+import * as region from "../storage/open-region-storage.ts";
+import * as graph from "../storage/open-sqlite-storage.ts";
+import type { SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.ts";
 
 const STORE_RULES: OptionRules<objects.ObjectCatalogueOptions> = {
   path: STRING,

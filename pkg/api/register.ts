@@ -1,19 +1,19 @@
 /** The entry point `nornic-replication/register`, for `node --import` and `node --require`. */
 
 import { isMainThread } from "node:worker_threads";
-import { holdOutput } from "../files/output/hold-output.js";
-import { guardWrites } from "../files/unlisted/guard-calls.js";
-import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
-import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.js";
-import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-copies.js";
-import { refuseListedScript } from "../wiring/sqlite/application/preload/listed-script.js";
-import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.js";
-import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.js";
-import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.js";
-import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.js";
-import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.js";
-import { warnUnlessOpened } from "../wiring/sqlite/application/preload/unopened-file.js";
-import { exportStartDirectory } from "../wiring/sqlite/start-directory.js";
+import { holdOutput } from "../files/output/hold-output.ts";
+import { guardWrites } from "../files/unlisted/guard-calls.ts";
+import { guardAddonOpens } from "../files/unlisted/guard-drivers.ts";
+import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.ts";
+import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-copies.ts";
+import { refuseListedScript } from "../wiring/sqlite/application/preload/listed-script.ts";
+import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.ts";
+import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.ts";
+import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.ts";
+import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.ts";
+import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.ts";
+import { warnUnlessOpened } from "../wiring/sqlite/application/preload/unopened-file.ts";
+import { exportStartDirectory } from "../wiring/sqlite/start-directory.ts";
 
 // `NODE_OPTIONS` also reaches this package's own commands.
 if (!isOwnProgram()) {

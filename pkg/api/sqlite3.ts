@@ -2,9 +2,9 @@
 
 import { createRequire } from "node:module";
 import path from "node:path";
-import { guardAddonOpens } from "../files/unlisted/guard-drivers.js";
-import { sqlite3Module } from "../sqlite/drivers/sqlite3/module.js";
-import { nodeOf } from "../wiring/sqlite/application/process-node.js";
+import { guardAddonOpens } from "../files/unlisted/guard-drivers.ts";
+import { sqlite3Module } from "../sqlite/drivers/sqlite3/module.ts";
+import { nodeOf } from "../wiring/sqlite/application/process-node.ts";
 
 /** The package belongs to the application, so it may not be visible from this one. */
 function loadReal(): unknown {

@@ -1,19 +1,19 @@
 /** The entry point `nornic-replication/storage`. */
 
-export { KEY_REUSED } from "../state-machine/idempotency-cache.js";
-export type { RegionSettings, StrategyName } from "../storage/crdt/codec/region-settings.js";
+export { KEY_REUSED } from "../state-machine/idempotency-cache.ts";
+export type { RegionSettings, StrategyName } from "../storage/crdt/codec/region-settings.ts";
 export type {
   ClosedConflict,
   Conflict,
   ConflictVersion,
-} from "../storage/crdt/conflicts/conflict.js";
-export type { Resolver } from "../storage/crdt/conflicts/conflict-resolver.js";
+} from "../storage/crdt/conflicts/conflict.ts";
+export type { Resolver } from "../storage/crdt/conflicts/conflict-resolver.ts";
 export type {
   ConflictNotice,
   ConflictNotifications,
-} from "../storage/crdt/conflicts/notifications.js";
-export type { ConflictPage, EndedConflict } from "../storage/crdt/store/region-reader.js";
-export { encodeCanonicalOperations, encodeOperations } from "../storage/graph/commands.js";
+} from "../storage/crdt/conflicts/notifications.ts";
+export type { ConflictPage, EndedConflict } from "../storage/crdt/store/region-reader.ts";
+export { encodeCanonicalOperations, encodeOperations } from "../storage/graph/commands.ts";
 export type {
   Change,
   EdgeQuery,
@@ -32,14 +32,14 @@ export type {
   PropertyValue,
   PutEdge,
   PutNode,
-} from "../storage/graph/graph.js";
-export { validateOperations } from "../storage/graph/validate.js";
-export type { SchemaDefinition } from "../storage/index/schema-definition.js";
+} from "../storage/graph/graph.ts";
+export { validateOperations } from "../storage/graph/validate.ts";
+export type { SchemaDefinition } from "../storage/index/schema-definition.ts";
 export {
   createMemoryStorage,
   type MemoryStorage,
   type MemoryStorageOptions,
-} from "../storage/memory/memory-storage.js";
+} from "../storage/memory/memory-storage.ts";
 export type {
   CatalogueCounts,
   Evictable,
@@ -51,22 +51,22 @@ export type {
   Replica,
   Segment,
   StoredObject,
-} from "../storage/objects/catalogue.js";
-export { encodeObjectOperation } from "../storage/objects/commands.js";
+} from "../storage/objects/catalogue.ts";
+export { encodeObjectOperation } from "../storage/objects/commands.ts";
 export {
   type Eviction,
   ObjectLeases,
   type ObjectLeasesOptions,
-} from "../storage/objects/object-leases.js";
+} from "../storage/objects/object-leases.ts";
 export type {
   ObjectCatalogueOptions,
   SqliteObjectCatalogue,
-} from "../storage/objects/open-object-catalogue.js";
+} from "../storage/objects/open-object-catalogue.ts";
 export type {
   ConflictReads,
   RegionStorage,
   RegionStorageOptions,
-} from "../storage/open-region-storage.js";
-export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.js";
-export type { Storage } from "../storage/storage.js";
-export { openObjectCatalogue, openRegionStorage, openSqliteStorage } from "./open-storage.js";
+} from "../storage/open-region-storage.ts";
+export type { SqliteStorage, SqliteStorageOptions } from "../storage/sqlite/sqlite-storage.ts";
+export type { Storage } from "../storage/storage.ts";
+export { openObjectCatalogue, openRegionStorage, openSqliteStorage } from "./open-storage.ts";

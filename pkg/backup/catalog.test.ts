@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { expiredObjects } from "./archive/retention.js";
-import { buildCatalog } from "./catalog.js";
-import { pointName, segmentName, type TimelineName } from "./names.js";
-import { planRecovery } from "./recovery/plan.js";
-import { chooseHistory } from "./recovery/target.js";
+import { expiredObjects } from "./archive/retention.ts";
+import { buildCatalog } from "./catalog.ts";
+import { pointName, segmentName, type TimelineName } from "./names.ts";
+import { planRecovery } from "./recovery/plan.ts";
+import { chooseHistory } from "./recovery/target.ts";
 
 const HOUR = 3_600_000;
 

@@ -3,13 +3,13 @@
  * history is the path from a root to the end of one timeline: one linear sequence of log entries.
  */
 
-import { isTermOfNewHistory } from "../base/index.js";
+import { isTermOfNewHistory } from "../base/index.ts";
 import {
   EMPTY_HISTORY,
   historyUpTo,
   type History as LogHistory,
-} from "../replication/history/index.js";
-import type { Identity } from "./identity.js";
+} from "../replication/history/index.ts";
+import type { Identity } from "./identity.ts";
 import {
   type Contest,
   type Point,
@@ -21,9 +21,9 @@ import {
   parseReplacementName,
   type Range,
   type TimelineName,
-} from "./names.js";
-import type { StoredObject } from "./object-store.js";
-import { BACKUP_RULES } from "./ownership/rules.js";
+} from "./names.ts";
+import type { StoredObject } from "./object-store.ts";
+import { BACKUP_RULES } from "./ownership/rules.ts";
 
 export interface PointObject extends Point, StoredObject {}
 export interface Segment extends Range, StoredObject {}

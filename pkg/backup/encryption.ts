@@ -1,8 +1,8 @@
 /** BK-32: finds out whether a backup is encrypted, and whether with the node's key. */
 
-import type { Catalog, History } from "./catalog.js";
-import { BackupError } from "./errors.js";
-import type { Repository } from "./repository.js";
+import type { Catalog, History } from "./catalog.ts";
+import { BackupError } from "./errors.ts";
+import type { Repository } from "./repository.ts";
 
 /** The current history and the newest superseded ones. Each costs a request at every election. */
 const HISTORIES_MAX = 4;

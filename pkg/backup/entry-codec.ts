@@ -4,17 +4,17 @@
  */
 
 import { createHash } from "node:crypto";
-import { asBuffer } from "../base/bytes.js";
-import { type JsonObject, toLogIndex, toTerm } from "../base/index.js";
-import { type AcknowledgedEntry, UNKNOWN_OUTCOME } from "../replication/outcomes/outcome-files.js";
+import { asBuffer } from "../base/bytes.ts";
+import { type JsonObject, toLogIndex, toTerm } from "../base/index.ts";
+import { type AcknowledgedEntry, UNKNOWN_OUTCOME } from "../replication/outcomes/outcome-files.ts";
 import {
   type Digest,
   decodeLevel,
   type Entry,
   type EntryKind,
-} from "../replication/ports/index.js";
-import { BACKUP_LIMITS } from "./limits.js";
-import type { Range } from "./names.js";
+} from "../replication/ports/index.ts";
+import { BACKUP_LIMITS } from "./limits.ts";
+import type { Range } from "./names.ts";
 
 /** By their code. */
 const KINDS: readonly EntryKind[] = ["command", "noop", "config", "marker", "level"];

@@ -1,4 +1,4 @@
-import { messageOf } from "../base/message-of.js";
+import { messageOf } from "../base/message-of.ts";
 
 export type BackupErrorCode =
   /** The object store did not respond, or refused the request. */
@@ -12,18 +12,22 @@ export type BackupErrorCode =
   | "BACKUP_TARGET";
 
 export class BackupError extends Error {
+  readonly code: BackupErrorCode;
+  /** The next step for the operator. */
+  readonly hint: string;
   override readonly name = "BackupError";
   /** The hint names flags of `nornicctl restore`, which other callers must say. */
   readonly needsTarget: boolean;
 
   constructor(
-    readonly code: BackupErrorCode,
+    code: BackupErrorCode,
     message: string,
-    /** The next step for the operator. */
-    readonly hint: string,
+    hint: string,
     options?: ErrorOptions & { readonly needsTarget?: boolean },
   ) {
     super(message, options);
+    this.code = code;
+    this.hint = hint;
     this.needsTarget = options?.needsTarget === true;
   }
 }

@@ -1,9 +1,9 @@
-import { isSafeCount, type JsonObject } from "../base/index.js";
+import { isSafeCount, type JsonObject } from "../base/index.ts";
 import {
   decodeHistory,
   encodeHistory,
   type History as LogHistory,
-} from "../replication/history/index.js";
+} from "../replication/history/index.ts";
 
 /** The state of a backup's ownership, which each timeline inherits from the one it succeeds. */
 export interface Tenure {

@@ -10,18 +10,18 @@
  * Only `stores` touches the machine. See docs/architecture/wal.md for the design.
  */
 
-export { Archiver } from "./archive/archiver.js";
-export type { ArchiveSchedule } from "./archive/archiver-deps.js";
-export type { RunningArchiver } from "./archive/node-archive.js";
-export type { ArchiveProgress, ArchiveSource } from "./archive/source.js";
-export type { Catalog, History } from "./catalog.js";
-export { BackupError } from "./errors.js";
-export type { RestoredFrom } from "./identity.js";
-export type { ObjectStore } from "./object-store.js";
-export { requestReplacement } from "./ownership/replacement.js";
-export { BACKUP_RULES } from "./ownership/rules.js";
-export { planRecovery, type RecoveryPlan, requireSegments, startOf } from "./recovery/plan.js";
-export { originOf, replay } from "./recovery/replay.js";
-export { chooseHistory, type RecoveryTarget } from "./recovery/target.js";
-export { Repository, type SnapshotOrigin } from "./repository.js";
-export type { StoreLocation } from "./stores/open-store.js";
+export { Archiver } from "./archive/archiver.ts";
+export type { ArchiveSchedule } from "./archive/archiver-deps.ts";
+export type { RunningArchiver } from "./archive/node-archive.ts";
+export type { ArchiveProgress, ArchiveSource } from "./archive/source.ts";
+export type { Catalog, History } from "./catalog.ts";
+export { BackupError } from "./errors.ts";
+export type { RestoredFrom } from "./identity.ts";
+export type { ObjectStore } from "./object-store.ts";
+export { requestReplacement } from "./ownership/replacement.ts";
+export { BACKUP_RULES } from "./ownership/rules.ts";
+export { planRecovery, type RecoveryPlan, requireSegments, startOf } from "./recovery/plan.ts";
+export { originOf, replay } from "./recovery/replay.ts";
+export { chooseHistory, type RecoveryTarget } from "./recovery/target.ts";
+export { Repository, type SnapshotOrigin } from "./repository.ts";
+export type { StoreLocation } from "./stores/open-store.ts";

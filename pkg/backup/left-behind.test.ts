@@ -6,11 +6,11 @@ import {
   identityOf,
   ORIGINAL,
   StagedBackup,
-} from "../../test/support/backup/staged-backup.js";
-import type { History } from "../replication/history/index.js";
-import { FormerTimeline } from "./archive/former-timeline.js";
-import { expiredObjects } from "./archive/retention.js";
-import { writesLeftBehind } from "./left-behind.js";
+} from "../../test/support/backup/staged-backup.ts";
+import type { History } from "../replication/history/index.ts";
+import { FormerTimeline } from "./archive/former-timeline.ts";
+import { expiredObjects } from "./archive/retention.ts";
+import { writesLeftBehind } from "./left-behind.ts";
 
 const FIRST = "000001-00000000";
 const NOW_MS = new StagedBackup().time.wallMs();

@@ -1,14 +1,14 @@
 /** Finds the writes that only a superseded history of the backup has. Pure. */
 
-import { sh } from "../base/shell.js";
+import { sh } from "../base/shell.ts";
 import {
   compareHistories,
   type History as LogHistory,
   writesBeyond,
-} from "../replication/history/index.js";
-import type { Catalog, History } from "./catalog.js";
-import { dismissalName, handoverName } from "./names.js";
-import { lastTermOf, timelinesAfter } from "./ownership/rules.js";
+} from "../replication/history/index.ts";
+import type { Catalog, History } from "./catalog.ts";
+import { dismissalName, handoverName } from "./names.ts";
+import { lastTermOf, timelinesAfter } from "./ownership/rules.ts";
 
 /** A range of entries with writes that the current history lacks. */
 export interface LeftBehind {

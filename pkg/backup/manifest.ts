@@ -3,13 +3,13 @@
  * a cache: restores, merges and retention never use its summary, and a listing replaces a lost one.
  */
 
-import type { Catalog, Segment, Timeline } from "./catalog.js";
-import { unlessUnreadable } from "./errors.js";
-import { decodeIdentity, encodeIdentity, type Identity } from "./identity.js";
-import { BACKUP_LIMITS } from "./limits.js";
-import { identityName, MANIFEST_NAME, segmentName, timelineDirectory } from "./names.js";
-import type { StoredObject } from "./object-store.js";
-import type { Repository } from "./repository.js";
+import type { Catalog, Segment, Timeline } from "./catalog.ts";
+import { unlessUnreadable } from "./errors.ts";
+import { decodeIdentity, encodeIdentity, type Identity } from "./identity.ts";
+import { BACKUP_LIMITS } from "./limits.ts";
+import { identityName, MANIFEST_NAME, segmentName, timelineDirectory } from "./names.ts";
+import type { StoredObject } from "./object-store.ts";
+import type { Repository } from "./repository.ts";
 
 export type ManifestHeader = {
   /** The directory of its writer's timeline. */

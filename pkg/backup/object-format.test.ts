@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../test/support/index.js";
-import { decodeObject, encodeObject, SALT_BYTES } from "./object-format.js";
+import { seededRandom } from "../../test/support/index.ts";
+import { decodeObject, encodeObject, SALT_BYTES } from "./object-format.ts";
 
 const random = seededRandom("backup objects");
 

@@ -13,9 +13,9 @@
 
 import { createCipheriv, createDecipheriv, hkdfSync } from "node:crypto";
 import { brotliCompressSync, brotliDecompressSync, constants, crc32 } from "node:zlib";
-import { ByteReader, type JsonObject } from "../base/index.js";
-import { BackupError, corruptObject } from "./errors.js";
-import { BACKUP_LIMITS } from "./limits.js";
+import { ByteReader, type JsonObject } from "../base/index.ts";
+import { BackupError, corruptObject } from "./errors.ts";
+import { BACKUP_LIMITS } from "./limits.ts";
 
 const MAGIC = Buffer.from("NORNBKUP", "latin1");
 const VERSION = 1;

@@ -1,21 +1,21 @@
-import type { JsonObject } from "../base/index.js";
-import type { AcknowledgedEntry } from "../replication/outcomes/outcome-files.js";
-import type { Entry } from "../replication/ports/index.js";
-import type { Random } from "../runtime/index.js";
-import { buildCatalog, type Catalog, firstGapOf, type Segment } from "./catalog.js";
-import { unpackEntries, withOutcomes } from "./entry-codec.js";
-import { corruptObject, unlessUnreadable } from "./errors.js";
-import { decodeIdentity, type Identity } from "./identity.js";
-import { parseIdentityName, parseName, type Range } from "./names.js";
+import type { JsonObject } from "../base/index.ts";
+import type { AcknowledgedEntry } from "../replication/outcomes/outcome-files.ts";
+import type { Entry } from "../replication/ports/index.ts";
+import type { Random } from "../runtime/index.ts";
+import { buildCatalog, type Catalog, firstGapOf, type Segment } from "./catalog.ts";
+import { unpackEntries, withOutcomes } from "./entry-codec.ts";
+import { corruptObject, unlessUnreadable } from "./errors.ts";
+import { decodeIdentity, type Identity } from "./identity.ts";
+import { parseIdentityName, parseName, type Range } from "./names.ts";
 import {
   type DecodedObject,
   decodeObject,
   encodeObject,
   type ObjectContent,
   SALT_BYTES,
-} from "./object-format.js";
-import type { ObjectStore, StoredObject } from "./object-store.js";
-import { writeOnceStore } from "./stores/write-once-store.js";
+} from "./object-format.ts";
+import type { ObjectStore, StoredObject } from "./object-store.ts";
+import { writeOnceStore } from "./stores/write-once-store.ts";
 
 /** The metadata of a snapshot object. */
 export type SnapshotOrigin = {

@@ -1,6 +1,6 @@
-import { type Catalog, firstGapOf } from "./catalog.js";
-import { historyWithFormerKey } from "./encryption.js";
-import type { Repository } from "./repository.js";
+import { type Catalog, firstGapOf } from "./catalog.ts";
+import { historyWithFormerKey } from "./encryption.ts";
+import type { Repository } from "./repository.ts";
 
 /** Reports earlier positions of the current history that cannot be restored. */
 export function gapWarnings({ histories: [current] }: Catalog): string[] {

@@ -1,4 +1,4 @@
-import type { Awaitable } from "./json.js";
+import type { Awaitable } from "./json.ts";
 
 export function isPromiseLike<T>(value: Awaitable<T>): value is PromiseLike<T> {
   return typeof (value as Partial<PromiseLike<T>> | undefined)?.then === "function";

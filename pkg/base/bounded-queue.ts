@@ -1,4 +1,4 @@
-import { invariant } from "./invariant.js";
+import { invariant } from "./invariant.ts";
 
 /** A FIFO queue with a fixed capacity. `push` returns false when it is full. */
 export class BoundedQueue<T> {

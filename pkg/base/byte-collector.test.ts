@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ByteCollector } from "./byte-collector.js";
+import { ByteCollector } from "./byte-collector.ts";
 
 it.each([1, 7, 300, 20_000])("returns parts of %i bytes in order", (size) => {
   const bytes = Buffer.from(Array.from({ length: 50_000 }, (_, at) => at % 251));

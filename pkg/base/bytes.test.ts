@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { closingQuote } from "./bytes.js";
+import { closingQuote } from "./bytes.ts";
 
 it("finds the end of a JSON string, wherever its escapes are", () => {
   for (const escaped of ["", '"', "\\", '\\"', '"""', "\\".repeat(300), `${"\\".repeat(127)}"`])

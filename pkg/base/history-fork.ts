@@ -1,4 +1,4 @@
-import type { Position } from "./ids.js";
+import type { Position } from "./ids.ts";
 
 /**
  * One leadership term in a log that has forked. A log forks when a standby is promoted without its

@@ -1,4 +1,4 @@
-import { invariant } from "./invariant.js";
+import { invariant } from "./invariant.ts";
 
 declare const brand: unique symbol;
 /** The brand is optional: an application may pass a plain value, but a term is not a log index. */

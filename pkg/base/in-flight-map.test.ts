@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { InFlightMap } from "./in-flight-map.js";
+import { InFlightMap } from "./in-flight-map.ts";
 
 it("keeps its entries in order while many others are added and removed", () => {
   const map = new InFlightMap<number, string>();

@@ -4,20 +4,20 @@
  * package imports no other, and uses no I/O, clock or randomness.
  */
 
-export { andThen, isPromiseLike } from "./awaitable.js";
-export { BoundedQueue } from "./bounded-queue.js";
+export { andThen, isPromiseLike } from "./awaitable.ts";
+export { BoundedQueue } from "./bounded-queue.ts";
 export {
   type ByteBudget,
   byteBudget,
   conditionalBudget,
   partOfBudget,
   type QueryMemory,
-} from "./byte-budget.js";
-export { ByteReader } from "./byte-reader.js";
-export { closeAllInOrder } from "./disposal.js";
-export { DURATION_PATTERN, parseDurationMs } from "./duration.js";
-export { formatList } from "./format-list.js";
-export { type ForkedTerm, isLost, recordedTermAt, recordTerm } from "./history-fork.js";
+} from "./byte-budget.ts";
+export { ByteReader } from "./byte-reader.ts";
+export { closeAllInOrder } from "./disposal.ts";
+export { DURATION_PATTERN, parseDurationMs } from "./duration.ts";
+export { formatList } from "./format-list.ts";
+export { type ForkedTerm, isLost, recordedTermAt, recordTerm } from "./history-fork.ts";
 export {
   isSafeCount,
   type LogIndex,
@@ -32,34 +32,34 @@ export {
   type Term,
   toLogIndex,
   toTerm,
-} from "./ids.js";
-export { InFlightMap } from "./in-flight-map.js";
-export { InvariantViolation, invariant, unreachable } from "./invariant.js";
-export type { Awaitable, JsonObject, JsonValue } from "./json.js";
+} from "./ids.ts";
+export { InFlightMap } from "./in-flight-map.ts";
+export { InvariantViolation, invariant, unreachable } from "./invariant.ts";
+export type { Awaitable, JsonObject, JsonValue } from "./json.ts";
 export {
   endOfJsonString,
   findRoundedInteger,
   numberLiteral,
   stringifyJson,
   withCanonicalIntegers,
-} from "./json-integers.js";
-export type { MemoryPlan } from "./memory-plan.js";
+} from "./json-integers.ts";
+export type { MemoryPlan } from "./memory-plan.ts";
 export {
   beginsHistory,
   belongsToHistory,
   isTermOfNewHistory,
   type NewHistory,
   termOfNewHistory,
-} from "./new-history.js";
-export { isNoSpace } from "./no-space.js";
-export { once } from "./once.js";
-export { invertNames, renameKeys } from "./rename-keys.js";
+} from "./new-history.ts";
+export { isNoSpace } from "./no-space.ts";
+export { once } from "./once.ts";
+export { invertNames, renameKeys } from "./rename-keys.ts";
 export {
   type BudgetLedger,
   budgetLedger,
   clearLedgerSlot,
   ledgerBytes,
   sharedByteBudget,
-} from "./shared-byte-budget.js";
-export { TransientMap } from "./transient-map.js";
-export { compareUtf8 } from "./utf8-order.js";
+} from "./shared-byte-budget.ts";
+export { TransientMap } from "./transient-map.ts";
+export { compareUtf8 } from "./utf8-order.ts";

@@ -1,4 +1,4 @@
-import { isError } from "./built-ins.js";
+import { isError } from "./built-ins.ts";
 
 /** The message of a caught value, which need not be an `Error`. */
 export function messageOf(error: unknown): string {

@@ -1,4 +1,4 @@
-import type { Position, Term } from "./ids.js";
+import type { Position, Term } from "./ids.ts";
 
 /**
  * Lowest term of a new log timeline, which begins after a restore from a snapshot. A timeline's

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { redactPasswords } from "./redact-passwords.js";
+import { redactPasswords } from "./redact-passwords.ts";
 
 it.each([
   ["CREATE USER a SET PASSWORD ", "'x' CHANGE NOT REQUIRED"],

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { SequenceMap } from "./sequence-map.js";
+import { SequenceMap } from "./sequence-map.ts";
 
 const key = fc.constantFrom(0, 1, 63, 64, 65, 127, 128, 2 ** 32, 2 ** 32 + 1, 2 ** 50);
 const step = fc.tuple(fc.constantFrom("get", "set", "take"), key, fc.nat(3));

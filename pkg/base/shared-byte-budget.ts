@@ -1,4 +1,4 @@
-import type { ByteBudget } from "./byte-budget.js";
+import type { ByteBudget } from "./byte-budget.ts";
 
 const KIB = 1_024;
 

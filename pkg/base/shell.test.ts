@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { describe, expect, it } from "vitest";
-import { requires } from "../../test/harness/prerequisites.js";
-import { printable, printableJson, printableText } from "./printable.js";
-import { sh } from "./shell.js";
+import { requires } from "../../test/harness/prerequisites.ts";
+import { printable, printableJson, printableText } from "./printable.ts";
+import { sh } from "./shell.ts";
 
 const ASCII = Array.from({ length: 127 }, (_, at) => String.fromCharCode(at + 1));
 const WORDS = [

@@ -1,6 +1,6 @@
 /** Quotes the commands, options and settings that messages offer for pasting into a POSIX shell. */
 
-import { printableLines } from "./printable.js";
+import { printableLines } from "./printable.ts";
 
 type Word = string | number;
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../test/support/index.js";
-import { TransientMap } from "./transient-map.js";
+import { seededRandom } from "../../test/support/index.ts";
+import { TransientMap } from "./transient-map.ts";
 
 it("behaves like a Map", () => {
   const random = seededRandom(1);

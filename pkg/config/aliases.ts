@@ -1,4 +1,4 @@
-import type { SettingName } from "./settings.js";
+import type { SettingName } from "./settings.ts";
 
 /** Environment variable names accepted as aliases. They come from later releases of NornicDB. */
 export const VARIABLE_ALIASES: Readonly<Record<string, SettingName>> = {

@@ -1,6 +1,6 @@
-import type { LoadedConfig } from "./load.js";
-import { Secret } from "./secret.js";
-import { SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
+import type { LoadedConfig } from "./load.ts";
+import { Secret } from "./secret.ts";
+import { SETTING_NAMES, type SettingName, settingOf } from "./settings.ts";
 
 /** The settings that a configuration reload changes, in the order of `SETTINGS`. */
 export interface ChangedSettings {

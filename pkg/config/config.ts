@@ -1,8 +1,8 @@
-import type { Mode, ReadLevel } from "../replication/replicator.js";
-import type { HostPort, PeerAddress } from "./address.js";
-import type { Auth, SyncFallback } from "./kinds.js";
-import type { Secret } from "./secret.js";
-import type { Values } from "./settings.js";
+import type { Mode, ReadLevel } from "../replication/replicator.ts";
+import type { HostPort, PeerAddress } from "./address.ts";
+import type { Auth, SyncFallback } from "./kinds.ts";
+import type { Secret } from "./secret.ts";
+import type { Values } from "./settings.ts";
 
 export interface EndpointConfig {
   readonly enabled: boolean;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { decodeText } from "./decode-text.js";
+import { decodeText } from "./decode-text.ts";
 
 const TEXT = "# Köln\nauth: u:p\n";
 const utf16 = (text: string) => Buffer.from(`\ufeff${text}`, "utf16le");

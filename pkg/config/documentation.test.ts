@@ -1,6 +1,6 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { renderReference, renderSchema } from "./render.js";
+import { renderReference, renderSchema } from "./render.ts";
 
 const OPEN = "<!-- settings: generated, do not edit -->";
 const CLOSE = "<!-- end of settings -->";

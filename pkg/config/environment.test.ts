@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { loadConfig } from "./index.js";
+import { loadConfig } from "./index.ts";
 
 const NAME = "NORNICDB_CLUSTER_NODE_ID";
 

@@ -1,5 +1,5 @@
-import type { Problem } from "./problem.js";
-import { problemOf } from "./problem.js";
+import type { Problem } from "./problem.ts";
+import { problemOf } from "./problem.ts";
 
 export type Environment = Readonly<Record<string, string | undefined>>;
 

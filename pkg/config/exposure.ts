@@ -1,4 +1,4 @@
-import { type HostPort, isLoopback } from "./address.js";
+import { type HostPort, isLoopback } from "./address.ts";
 
 export type ClientListener = "http" | "bolt" | "sql" | "admin" | "hrana";
 

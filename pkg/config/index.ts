@@ -9,20 +9,20 @@
  * All problems are reported at once, secrets never appear in output, and only `readText` does I/O.
  */
 
-export { formatHostPort, type HostPort, isWildcard } from "./address.js";
-export { changedSettings } from "./changed-settings.js";
-export type { Config, EndpointConfig } from "./config.js";
-export { type Environment, nodeVariables, readEnvironment } from "./environment.js";
-export { backupUrl } from "./kinds.js";
-export { type LoadedConfig, type LoadOptions, loadConfig } from "./load.js";
+export { formatHostPort, type HostPort, isWildcard } from "./address.ts";
+export { changedSettings } from "./changed-settings.ts";
+export type { Config, EndpointConfig } from "./config.ts";
+export { type Environment, nodeVariables, readEnvironment } from "./environment.ts";
+export { backupUrl } from "./kinds.ts";
+export { type LoadedConfig, type LoadOptions, loadConfig } from "./load.ts";
 export {
   ConfigError,
   MachineNotListedError,
   type Problem,
   problemOf,
   renderProblems,
-} from "./problem.js";
-export { renderConfig } from "./render.js";
-export { SECRET_BYTES_MIN } from "./rules.js";
-export { Secret } from "./secret.js";
-export type { SettingName } from "./settings.js";
+} from "./problem.ts";
+export { renderConfig } from "./render.ts";
+export { SECRET_BYTES_MIN } from "./rules.ts";
+export { Secret } from "./secret.ts";
+export type { SettingName } from "./settings.ts";

@@ -1,13 +1,13 @@
 import { isIP } from "node:net";
-import { DURATION_PATTERN, parseDurationMs, parseNodeId } from "../base/index.js";
+import { DURATION_PATTERN, parseDurationMs, parseNodeId } from "../base/index.ts";
 import {
   formatHostPort,
   type HostPort,
   isHost,
   type PeerAddress,
   parseHostPort,
-} from "./address.js";
-import { Secret } from "./secret.js";
+} from "./address.ts";
+import { Secret } from "./secret.ts";
 
 /** A value type: its parser, formatter and description. */
 export interface Kind<T> {

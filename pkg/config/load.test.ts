@@ -1,12 +1,12 @@
 import { inspect } from "node:util";
 import { describe, expect, it } from "vitest";
 import { parse } from "yaml";
-import { changedSettings } from "./changed-settings.js";
-import { type LoadOptions, loadConfig } from "./load.js";
-import { PEER_SETTINGS } from "./no-effect.js";
-import { ConfigError, type Problem, renderProblems } from "./problem.js";
-import { renderConfig, shownValue } from "./render.js";
-import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
+import { changedSettings } from "./changed-settings.ts";
+import { type LoadOptions, loadConfig } from "./load.ts";
+import { PEER_SETTINGS } from "./no-effect.ts";
+import { ConfigError, type Problem, renderProblems } from "./problem.ts";
+import { renderConfig, shownValue } from "./render.ts";
+import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.ts";
 
 const CLUSTER = {
   NORNICDB_CLUSTER_MODE: "raft",

@@ -1,24 +1,24 @@
 import envVar from "env-var";
-import { isMisspelling, nearestName } from "../base/nearest.js";
-import { sh } from "../base/shell.js";
-import { canonicalValue, VARIABLE_ALIASES } from "./aliases.js";
-import { buildConfig, type Config } from "./config.js";
-import { OTHER_VARIABLES, readEnvironment } from "./environment.js";
-import { whyModeNeeded, whyNoEffect, whyUrlNeeded } from "./no-effect.js";
-import { isNornicdbVariable } from "./nornicdb-variables.js";
-import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.js";
-import { hasPlaceholder } from "./placeholders.js";
-import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.js";
-import { readYaml } from "./read-yaml.js";
-import { advertisedAddress, checkRules } from "./rules.js";
+import { isMisspelling, nearestName } from "../base/nearest.ts";
+import { sh } from "../base/shell.ts";
+import { canonicalValue, VARIABLE_ALIASES } from "./aliases.ts";
+import { buildConfig, type Config } from "./config.ts";
+import { OTHER_VARIABLES, readEnvironment } from "./environment.ts";
+import { whyModeNeeded, whyNoEffect, whyUrlNeeded } from "./no-effect.ts";
+import { isNornicdbVariable } from "./nornicdb-variables.ts";
+import { DERIVED_SETTINGS, findOwnEntry, type LocateHosts, type NoEntry } from "./own-entry.ts";
+import { hasPlaceholder } from "./placeholders.ts";
+import { ConfigError, MachineNotListedError, type Problem, problemOf } from "./problem.ts";
+import { readYaml } from "./read-yaml.ts";
+import { advertisedAddress, checkRules } from "./rules.ts";
 import {
   environmentName,
   SETTING_NAMES,
   type SettingName,
   settingOf,
   type Values,
-} from "./settings.js";
-import { tunedDefaults } from "./tuned-defaults.js";
+} from "./settings.ts";
+import { tunedDefaults } from "./tuned-defaults.ts";
 
 export type OptionValue = string | number | boolean | readonly string[];
 

@@ -1,4 +1,4 @@
-import { type SettingName, settingOf, type Values } from "./settings.js";
+import { type SettingName, settingOf, type Values } from "./settings.ts";
 
 /** CF-36: each says that the node is one of several, so it must not run alone by default. */
 export const PEER_SETTINGS: readonly SettingName[] = [

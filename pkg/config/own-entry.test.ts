@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { formatHostPort } from "./address.js";
-import { loadConfig, reloadConfig } from "./load.js";
-import type { LocateHosts } from "./own-entry.js";
-import { renderProblems } from "./problem.js";
+import { formatHostPort } from "./address.ts";
+import { loadConfig, reloadConfig } from "./load.ts";
+import type { LocateHosts } from "./own-entry.ts";
+import { renderProblems } from "./problem.ts";
 
 const DNS = { a: ["192.0.2.1"], b: ["192.0.2.2", "2001:db8::2"], c: ["192.0.2.3"] };
 const PEERS = "n1:a:7001,n2:b:7002,n3:c:7003";

@@ -1,8 +1,8 @@
 /** Finds a node's own entry in a peer list that all machines share (rule CF-31). */
 
-import { sh } from "../base/shell.js";
-import { formatHostPort, isLoopback, type PeerAddress } from "./address.js";
-import { environmentName as name, type SettingName, type Values } from "./settings.js";
+import { sh } from "../base/shell.ts";
+import { formatHostPort, isLoopback, type PeerAddress } from "./address.ts";
+import { environmentName as name, type SettingName, type Values } from "./settings.ts";
 
 /** Where a host name or an IP address leads. */
 export interface HostLocation {

@@ -1,4 +1,4 @@
-import { printableText } from "../base/printable.js";
+import { printableText } from "../base/printable.ts";
 
 /** One configuration problem, described well enough to fix it without the manual. */
 export interface Problem {
@@ -18,10 +18,12 @@ export function problemOf(setting: string, sentence: string, more?: Partial<Prob
 
 /** Reports all problems of a configuration at once, and aborts startup. */
 export class ConfigError extends Error {
+  readonly problems: readonly Problem[];
   override readonly name = "ConfigError";
   readonly code = "INVALID";
-  constructor(readonly problems: readonly Problem[]) {
+  constructor(problems: readonly Problem[]) {
     super(`the configuration has ${problems.length} problem(s):\n${renderProblems(problems)}`);
+    this.problems = problems;
   }
 }
 

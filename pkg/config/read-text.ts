@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
-import { messageOf } from "../base/message-of.js";
-import { decodeText } from "./decode-text.js";
-import { ConfigError } from "./problem.js";
+import { messageOf } from "../base/message-of.ts";
+import { decodeText } from "./decode-text.ts";
+import { ConfigError } from "./problem.ts";
 
 /**
  * Reads a configured text file.

@@ -1,5 +1,5 @@
 import { isAlias, isMap, isScalar, isSeq, LineCounter, type Node, parseDocument } from "yaml";
-import { messageOf } from "../base/message-of.js";
+import { messageOf } from "../base/message-of.ts";
 
 /** Maximum file length in characters, about 100 times a real configuration. */
 export const FILE_CHARACTERS_MAX = 262_144;

@@ -1,8 +1,8 @@
 import { stringify } from "yaml";
-import { MODES } from "../replication/replicator.js";
-import { formatHostPort } from "./address.js";
-import type { LoadedConfig } from "./load.js";
-import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.js";
+import { MODES } from "../replication/replicator.ts";
+import { formatHostPort } from "./address.ts";
+import type { LoadedConfig } from "./load.ts";
+import { environmentName, SETTING_NAMES, type SettingName, settingOf } from "./settings.ts";
 
 /**
  * Renders the effective settings as YAML with secrets redacted; `origins` adds each value's source.

@@ -1,7 +1,7 @@
-import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.js";
-import { type ClientListener, EXPOSED, exposureRemedy } from "./exposure.js";
-import type { SettingName, Values } from "./settings.js";
-import { environmentName as name, settingOf } from "./settings.js";
+import { formatHostPort, type HostPort, isLoopback, isWildcard } from "./address.ts";
+import { type ClientListener, EXPOSED, exposureRemedy } from "./exposure.ts";
+import type { SettingName, Values } from "./settings.ts";
+import { environmentName as name, settingOf } from "./settings.ts";
 
 /** A violated constraint between settings, attributed to the setting that is easiest to change. */
 export interface Violation {

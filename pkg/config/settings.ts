@@ -1,4 +1,4 @@
-import { MODES, type Mode, READ_LEVELS } from "../replication/replicator.js";
+import { MODES, type Mode, READ_LEVELS } from "../replication/replicator.ts";
 import {
   auth,
   backupUrl,
@@ -24,7 +24,7 @@ import {
   secret,
   syncFallback,
   text,
-} from "./kinds.js";
+} from "./kinds.ts";
 
 /** A setting's name is its YAML key path, from which the variable name derives. */
 export interface Setting<T> {

@@ -1,4 +1,4 @@
-import type { SettingName, Values } from "./settings.js";
+import type { SettingName, Values } from "./settings.ts";
 
 /** The defaults that depend on other settings. */
 export function tunedDefaults(

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.js";
-import { loadOrCreateIdentity } from "./identity.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.ts";
+import { loadOrCreateIdentity } from "./identity.ts";
 
 function open() {
   const random = seededRandom(7);

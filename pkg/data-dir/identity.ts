@@ -1,9 +1,9 @@
-import { type NodeId, parseNodeId } from "../base/index.js";
-import { sh } from "../base/shell.js";
-import { ReplicationError } from "../replication/errors.js";
-import { readFile, replaceFile } from "../runtime/files.js";
-import type { FileSystem, Random } from "../runtime/index.js";
-import { FILES } from "./layout.js";
+import { type NodeId, parseNodeId } from "../base/index.ts";
+import { sh } from "../base/shell.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { readFile, replaceFile } from "../runtime/files.ts";
+import type { FileSystem, Random } from "../runtime/index.ts";
+import { FILES } from "./layout.ts";
 
 export const IDENTITY_FILE = FILES.identity;
 const BYTES_MAX = 64 * 1024;

@@ -1,8 +1,8 @@
 import path from "node:path";
-import { ReplicationError } from "../replication/errors.js";
-import type { FileLock, FileSystem, Logger } from "../runtime/index.js";
-import { lockObstacle } from "../runtime/node/volume.js";
-import { STORED_DEFINED, STORED_GRAPH, STORED_SQLITE } from "./stored-kinds.js";
+import { ReplicationError } from "../replication/errors.ts";
+import type { FileLock, FileSystem, Logger } from "../runtime/index.ts";
+import { lockObstacle } from "../runtime/node/volume.ts";
+import { STORED_DEFINED, STORED_GRAPH, STORED_SQLITE } from "./stored-kinds.ts";
 
 /** A node's two directories, which may be on different disks. */
 export interface DataDirectories {

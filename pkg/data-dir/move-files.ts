@@ -1,9 +1,9 @@
 import { basename, dirname, join, relative } from "node:path";
-import { filesUnder } from "../replication/set-aside/inventory.js";
-import { readChunks, replaceFile } from "../runtime/files.js";
-import type { FileSystem } from "../runtime/index.js";
-import { findFiles } from "./node-files.js";
-import type { FilePattern } from "./stored-kinds.js";
+import { filesUnder } from "../replication/set-aside/inventory.ts";
+import { readChunks, replaceFile } from "../runtime/files.ts";
+import type { FileSystem } from "../runtime/index.ts";
+import { findFiles } from "./node-files.ts";
+import type { FilePattern } from "./stored-kinds.ts";
 
 /** Durably moves files one by one, also between volumes. A repeated call completes an interrupted one. */
 export async function moveFiles(

@@ -4,24 +4,24 @@
  */
 
 import { join, sep } from "node:path";
-import { HISTORY_FILE } from "../replication/history/history-file.js";
-import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.js";
+import { HISTORY_FILE } from "../replication/history/history-file.ts";
+import { OUTCOMES_DIRECTORY } from "../replication/outcomes/outcome-files.ts";
 import {
   entriesOf,
   REJOIN_REQUEST,
   SET_ASIDE_DIRECTORY,
   SET_ASIDE_LOCATIONS,
-} from "../replication/set-aside/inventory.js";
-import { APPLY_DIRECTORY } from "../replication/skip/skip-list.js";
-import type { FileSystem } from "../runtime/index.js";
-import { type DataDirectories, FILES, PENDING_RESTORE } from "./layout.js";
+} from "../replication/set-aside/inventory.ts";
+import { APPLY_DIRECTORY } from "../replication/skip/skip-list.ts";
+import type { FileSystem } from "../runtime/index.ts";
+import { type DataDirectories, FILES, PENDING_RESTORE } from "./layout.ts";
 import {
   type FilePattern,
   STORED_DEFINED,
   STORED_GRAPH,
   type StoredKind,
   storedKind,
-} from "./stored-kinds.js";
+} from "./stored-kinds.ts";
 
 type Root = keyof DataDirectories;
 type Replacement = "rejoin" | "restore";

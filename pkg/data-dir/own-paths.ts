@@ -1,9 +1,9 @@
 import { lstatSync, readdirSync } from "node:fs";
 import { join, relative, resolve, sep } from "node:path";
-import { canonicalPath } from "../runtime/node/canonical-path.js";
-import type { DataDirectories } from "./layout.js";
-import { isNodeFile } from "./node-files.js";
-import type { StoredKind } from "./stored-kinds.js";
+import { canonicalPath } from "../runtime/node/canonical-path.ts";
+import type { DataDirectories } from "./layout.ts";
+import { isNodeFile } from "./node-files.ts";
+import type { StoredKind } from "./stored-kinds.ts";
 
 const contains = (directory: string, path: string): boolean =>
   (path + sep).startsWith(join(directory, sep));

@@ -12,9 +12,9 @@ import {
   REJOIN_REQUEST,
   SET_ASIDE_DIRECTORY,
   unusedName,
-} from "../replication/set-aside/inventory.js";
-import { replaceFile } from "../runtime/files.js";
-import type { Clock, FileSystem, Logger, Random } from "../runtime/index.js";
+} from "../replication/set-aside/inventory.ts";
+import { replaceFile } from "../runtime/files.ts";
+import type { Clock, FileSystem, Logger, Random } from "../runtime/index.ts";
 import {
   IDENTITY_FILE,
   peekIdentity,
@@ -22,10 +22,10 @@ import {
   renewDiskId,
   writeIdentity,
   writeMarker,
-} from "./identity.js";
-import { type DataDirectories, FILES } from "./layout.js";
-import { moveFiles, removeFile } from "./move-files.js";
-import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.js";
+} from "./identity.ts";
+import { type DataDirectories, FILES } from "./layout.ts";
+import { moveFiles, removeFile } from "./move-files.ts";
+import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.ts";
 
 /** The `format` of node.json during the move. */
 const IN_PROGRESS = "a rejoin is in progress";

@@ -1,11 +1,11 @@
 import { copyFileSync, existsSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import type { NodeId } from "../base/index.js";
-import type { FileLock, FileSystem } from "../runtime/index.js";
-import { peekIdentity, writeMarker } from "./identity.js";
-import { type DataDirectories, FILES, walDirectory } from "./layout.js";
-import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.js";
-import type { FilePattern, StoredKind } from "./stored-kinds.js";
+import type { NodeId } from "../base/index.ts";
+import type { FileLock, FileSystem } from "../runtime/index.ts";
+import { peekIdentity, writeMarker } from "./identity.ts";
+import { type DataDirectories, FILES, walDirectory } from "./layout.ts";
+import { filesMovedBy, findFiles, ROOTS, recordedFiles } from "./node-files.ts";
+import type { FilePattern, StoredKind } from "./stored-kinds.ts";
 
 /**
  * The restore-in-progress flag, written to the node's identity file (node.json) to prevent startup.

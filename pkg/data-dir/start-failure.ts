@@ -4,8 +4,8 @@ import { createHash } from "node:crypto";
 import { existsSync, lstatSync, readFileSync, statSync, unlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { messageOf } from "../base/message-of.js";
-import { type DataDirectories, FILES } from "./layout.js";
+import { messageOf } from "../base/message-of.ts";
+import { type DataDirectories, FILES } from "./layout.ts";
 
 const MESSAGE_LENGTH_MAX = 4_000;
 const BYTES_MAX = 64 * 1024;

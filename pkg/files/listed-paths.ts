@@ -1,13 +1,13 @@
 /** Which paths are replicated, according to the settings and the node's own table of files. */
 
 import path from "node:path";
-import { isNodeFile } from "../data-dir/node-files.js";
-import { STORED_SQLITE } from "../data-dir/stored-kinds.js";
-import { ReplicationError } from "../replication/errors.js";
-import { canonicalPath } from "../runtime/node/canonical-path.js";
-import { type FileSettings, isInside, type ListedPath, PathRules } from "./path-rules.js";
+import { isNodeFile } from "../data-dir/node-files.ts";
+import { STORED_SQLITE } from "../data-dir/stored-kinds.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { canonicalPath } from "../runtime/node/canonical-path.ts";
+import { type FileSettings, isInside, type ListedPath, PathRules } from "./path-rules.ts";
 
-export { type FileSettings, isInside, type ListedPath, OWN_PREFIX } from "./path-rules.js";
+export { type FileSettings, isInside, type ListedPath, OWN_PREFIX } from "./path-rules.ts";
 
 export class ListedPaths extends PathRules {
   readonly #dataDir: string;

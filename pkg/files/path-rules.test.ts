@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type FileSettings, ListedPaths } from "./listed-paths.js";
+import { type FileSettings, ListedPaths } from "./listed-paths.ts";
 
 const SETTINGS: FileSettings = {
   directory: "/scratch/app",

@@ -2,7 +2,7 @@
 
 import { existsSync, statSync } from "node:fs";
 import path from "node:path";
-import { canonicalPath } from "../runtime/node/canonical-path.js";
+import { canonicalPath } from "../runtime/node/canonical-path.ts";
 
 /** Temporary files and locks of the node in the application's directories. */
 export const OWN_PREFIX = ".nornic-";

@@ -1,9 +1,9 @@
 /** What the node's thread and the thread of the files say to each other. */
 
-import type { LeaseMemory, LentGrant } from "../replication/driver/read-lease.js";
-import type { LogLevel } from "../runtime/index.js";
-import type { FilesEntry } from "../sqlite/format/files.js";
-import type { FileSettings } from "./listed-paths.js";
+import type { LeaseMemory, LentGrant } from "../replication/driver/read-lease.ts";
+import type { LogLevel } from "../runtime/index.ts";
+import type { FilesEntry } from "../sqlite/format/files.ts";
+import type { FileSettings } from "./listed-paths.ts";
 
 export interface FilesSetup extends FileSettings {
   readonly replica: string;

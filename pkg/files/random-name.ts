@@ -1,4 +1,4 @@
-import { systemRandom } from "../runtime/node/random.js";
+import { systemRandom } from "../runtime/node/random.ts";
 
 export function randomName(): string {
   return Buffer.from(systemRandom.bytes(9)).toString("hex");

@@ -1,12 +1,12 @@
 /** Admits requests by the memory that their JSON and their SQL expand to. */
 
-import { jsonSize } from "../admin/memory/json-size.js";
-import { MEMORY_LIMITS } from "../admin/memory/limits.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { HranaContext } from "./context.js";
-import { type Allocation, DECODED_FACTOR } from "./memory.js";
-import { type Fields, parseMessage, type StreamRequest } from "./requests.js";
-import { sqlBytes } from "./sql-size.js";
+import { jsonSize } from "../admin/memory/json-size.ts";
+import { MEMORY_LIMITS } from "../admin/memory/limits.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { HranaContext } from "./context.ts";
+import { type Allocation, DECODED_FACTOR } from "./memory.ts";
+import { type Fields, parseMessage, type StreamRequest } from "./requests.ts";
+import { sqlBytes } from "./sql-size.ts";
 
 /** With these sizes, `DECODED_FACTOR` covers a list of arguments, but not denser JSON. */
 const CONTAINER_BYTES = 32;

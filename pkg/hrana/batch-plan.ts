@@ -1,10 +1,10 @@
 /** Evaluates the conditions of a batch, and finds the transactions that it contains whole. */
 
-import { parseControl } from "../sqlite/session/control.js";
-import { classify } from "../sqlite/sql/classify.js";
-import { type BoundStatement, bindStatements } from "./parameters.js";
-import type { Condition, Step } from "./requests.js";
-import type { StepOutcome } from "./responses.js";
+import { parseControl } from "../sqlite/session/control.ts";
+import { classify } from "../sqlite/sql/classify.ts";
+import { type BoundStatement, bindStatements } from "./parameters.ts";
+import type { Condition, Step } from "./requests.ts";
+import type { StepOutcome } from "./responses.ts";
 
 /** The steps BEGIN, `statements`, COMMIT and ROLLBACK, of which the first error runs only the last. */
 export interface WholeTransaction {

@@ -3,11 +3,11 @@
  * peer format. It is not signed: it holds only what its client could set with statements.
  */
 
-import { isSafeCount } from "../base/index.js";
-import type { SavedConnection } from "../sqlite/api/connection.js";
-import { SQLITE_LIMITS } from "../sqlite/limits.js";
-import { isFlag } from "../sqlite/sql/fixed-pragmas.js";
-import { streamExpired } from "./responses.js";
+import { isSafeCount } from "../base/index.ts";
+import type { SavedConnection } from "../sqlite/api/connection.ts";
+import { SQLITE_LIMITS } from "../sqlite/limits.ts";
+import { isFlag } from "../sqlite/sql/fixed-pragmas.ts";
+import { streamExpired } from "./responses.ts";
 
 export const COUNTERS = ["last_insert_rowid", "changes"];
 

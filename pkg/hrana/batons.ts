@@ -1,10 +1,10 @@
-import type { Principal } from "../admin/auth/principal.js";
-import type { Client } from "../admin/listeners/access.js";
-import type { Cancel } from "../runtime/index.js";
-import { type Baton, encodeBaton } from "./baton-format.js";
-import type { HranaContext } from "./context.js";
-import { StoredSql } from "./stored-sql.js";
-import { Stream } from "./stream.js";
+import type { Principal } from "../admin/auth/principal.ts";
+import type { Client } from "../admin/listeners/access.ts";
+import type { Cancel } from "../runtime/index.ts";
+import { type Baton, encodeBaton } from "./baton-format.ts";
+import type { HranaContext } from "./context.ts";
+import { StoredSql } from "./stored-sql.ts";
+import { Stream } from "./stream.ts";
 
 const BATON_BYTES = 18;
 

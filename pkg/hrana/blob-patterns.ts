@@ -1,15 +1,15 @@
 /** libSQL's own server matches blobs with LIKE and GLOB; see `sqlite/sql/blob-patterns.ts`. */
 
-import type { ConnectionResult, Description } from "../sqlite/api/connection.js";
-import { sqliteCodeOf } from "../sqlite/errors.js";
+import type { ConnectionResult, Description } from "../sqlite/api/connection.ts";
+import { sqliteCodeOf } from "../sqlite/errors.ts";
 import {
   type DeclaredColumn,
   hasPattern,
   matchBlobsAsText,
   tablesOfPatterns,
   withoutConversions,
-} from "../sqlite/sql/blob-patterns.js";
-import type { BoundStatement } from "./parameters.js";
+} from "../sqlite/sql/blob-patterns.ts";
+import type { BoundStatement } from "./parameters.ts";
 
 /** The statements must not change the schema, except for the last one. */
 export async function withBlobsAsText(

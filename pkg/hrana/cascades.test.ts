@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { connect } from "../sqlite/file/connection.js";
-import { tokenize } from "../sqlite/sql/tokens.js";
-import { findCascade, tableWriteOf } from "./cascades.js";
+import { connect } from "../sqlite/file/connection.ts";
+import { tokenize } from "../sqlite/sql/tokens.ts";
+import { findCascade, tableWriteOf } from "./cascades.ts";
 
 const schemaOf = (constraint = "", key = "") => `
   CREATE TABLE Ép (id INTEGER PRIMARY KEY, v UNIQUE ${constraint}, g UNIQUE AS (v + 0));

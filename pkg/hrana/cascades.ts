@@ -1,7 +1,7 @@
 /** Decides from the schema whether a statement can run the action of a foreign key. */
 
-import { targetsOf, verbOf } from "../sqlite/sql/classify.js";
-import { closingParenthesis, splitStatements, type Token, tokenize } from "../sqlite/sql/tokens.js";
+import { targetsOf, verbOf } from "../sqlite/sql/classify.ts";
+import { closingParenthesis, splitStatements, type Token, tokenize } from "../sqlite/sql/tokens.ts";
 
 const DML = /^(insert|replace|update|delete)$/;
 const DEFINITIONS = `SELECT type, sql FROM sqlite_schema WHERE tbl_name = ? COLLATE NOCASE

@@ -1,5 +1,5 @@
-import type { Clock } from "../runtime/index.js";
-import { type ClientFlags, changeFlags, type FlagChanges } from "../sqlite/format/client-flags.js";
+import type { Clock } from "../runtime/index.ts";
+import { type ClientFlags, changeFlags, type FlagChanges } from "../sqlite/format/client-flags.ts";
 
 /** `acknowledged` includes every write that has returned, on any node. `available` needs no leader. */
 export type Freshness = "acknowledged" | "available";

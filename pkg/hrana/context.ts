@@ -1,14 +1,14 @@
-import type { Access } from "../admin/listeners/access.js";
-import type { ProbedNode } from "../admin/listeners/probes.js";
-import type { BudgetQueue } from "../admin/memory/budget-queue.js";
-import type { MemberCalls } from "../replication/client/member-calls.js";
-import type { Clock, Random, Timers } from "../runtime/index.js";
-import type { ConnectionOptions, ListenerConnection } from "../sqlite/api/connection.js";
-import type { FlagStore } from "./client-flags.js";
-import type { DiscardedPragmas } from "./foreign-keys.js";
-import type { MemoryPool } from "./memory.js";
-import type { OpenStreams } from "./open-streams.js";
-import type { Semaphore } from "./semaphore.js";
+import type { Access } from "../admin/listeners/access.ts";
+import type { ProbedNode } from "../admin/listeners/probes.ts";
+import type { BudgetQueue } from "../admin/memory/budget-queue.ts";
+import type { MemberCalls } from "../replication/client/member-calls.ts";
+import type { Clock, Random, Timers } from "../runtime/index.ts";
+import type { ConnectionOptions, ListenerConnection } from "../sqlite/api/connection.ts";
+import type { FlagStore } from "./client-flags.ts";
+import type { DiscardedPragmas } from "./foreign-keys.ts";
+import type { MemoryPool } from "./memory.ts";
+import type { OpenStreams } from "./open-streams.ts";
+import type { Semaphore } from "./semaphore.ts";
 
 /** What the listener needs of its SQLite node. */
 export interface HranaNode {

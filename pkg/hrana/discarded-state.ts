@@ -3,13 +3,13 @@
  * discards. Their client expects that state in its next request, as on a local file.
  */
 
-import { invalid } from "../sqlite/errors.js";
-import { type Control, parseControl } from "../sqlite/session/control.js";
-import { classify, pragmaOf, statementsOf } from "../sqlite/sql/classify.js";
-import { fixedPragma, isOn } from "../sqlite/sql/fixed-pragmas.js";
-import { textOf } from "../sqlite/sql/tokens.js";
-import { textsOf } from "./request-ids.js";
-import type { StreamRequest } from "./requests.js";
+import { invalid } from "../sqlite/errors.ts";
+import { type Control, parseControl } from "../sqlite/session/control.ts";
+import { classify, pragmaOf, statementsOf } from "../sqlite/sql/classify.ts";
+import { fixedPragma, isOn } from "../sqlite/sql/fixed-pragmas.ts";
+import { textOf } from "../sqlite/sql/tokens.ts";
+import { textsOf } from "./request-ids.ts";
+import type { StreamRequest } from "./requests.ts";
 
 /**
  * The pragmas that change results, which are all off by default. `foreign_keys` has a guard of its

@@ -1,10 +1,10 @@
 /** Writes the database as a script in the format of the `sqlite3` shell's `.dump`. */
 
 import { isUtf8 } from "node:buffer";
-import { ReplicationError } from "../replication/errors.js";
-import { invalid } from "../sqlite/errors.js";
-import { quoteName } from "../sqlite/sql/tokens.js";
-import type { SqlValue } from "../sqlite/values.js";
+import { ReplicationError } from "../replication/errors.ts";
+import { invalid } from "../sqlite/errors.ts";
+import { quoteName } from "../sqlite/sql/tokens.ts";
+import type { SqlValue } from "../sqlite/values.ts";
 
 type Query = (sql: string, ...params: SqlValue[]) => Promise<SqlValue[][]>;
 

@@ -3,25 +3,25 @@
  * The `DROP TABLE` of their table rebuild would then delete the rows that reference the table.
  */
 
-import type { Client } from "../admin/listeners/access.js";
-import { ReplicationError } from "../replication/errors.js";
+import type { Client } from "../admin/listeners/access.ts";
+import { ReplicationError } from "../replication/errors.ts";
 import type {
   ConnectionResult,
   ListenerConnection,
   SqlConnection,
-} from "../sqlite/api/connection.js";
-import { invalid } from "../sqlite/errors.js";
-import { verbOf } from "../sqlite/sql/classify.js";
-import { tableNames } from "../sqlite/sql/table-names.js";
-import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
+} from "../sqlite/api/connection.ts";
+import { invalid } from "../sqlite/errors.ts";
+import { verbOf } from "../sqlite/sql/classify.ts";
+import { tableNames } from "../sqlite/sql/table-names.ts";
+import { leadingWords, type Token } from "../sqlite/sql/tokens.ts";
 import {
   findCascade,
   isReferenced,
   type SchemaQuery,
   type TableWrite,
   tableWriteOf,
-} from "./cascades.js";
-import type { BufferedFlags } from "./client-flags.js";
+} from "./cascades.ts";
+import type { BufferedFlags } from "./client-flags.ts";
 
 const WRITING = /^(insert|replace|update|delete|create|alter|drop)$/;
 const REMEMBERED_MS = 600_000;

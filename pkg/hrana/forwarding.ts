@@ -3,13 +3,13 @@
  * The topics and their messages are a peer format. Bodies are in Base64, which JSON does not escape.
  */
 
-import type { Principal } from "../admin/auth/principal.js";
-import { admitMessage } from "./admission.js";
-import { type Batons, closeStream, type HttpStream } from "./batons.js";
-import type { HranaContext } from "./context.js";
-import { Allocation, DECODED_FACTOR } from "./memory.js";
-import { type HttpCall, runHttpCall } from "./pipeline.js";
-import { encodeError, statusOf } from "./responses.js";
+import type { Principal } from "../admin/auth/principal.ts";
+import { admitMessage } from "./admission.ts";
+import { type Batons, closeStream, type HttpStream } from "./batons.ts";
+import type { HranaContext } from "./context.ts";
+import { Allocation, DECODED_FACTOR } from "./memory.ts";
+import { type HttpCall, runHttpCall } from "./pipeline.ts";
+import { encodeError, statusOf } from "./responses.ts";
 
 const REQUEST = "hrana request";
 const ABANDON = "hrana abandon";

@@ -1,4 +1,4 @@
-import { HTTP_LIMITS } from "../admin/http/limits.js";
+import { HTTP_LIMITS } from "../admin/http/limits.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,6 +1,6 @@
-import { ReplicationError } from "../replication/errors.js";
-import type { ResultRoom } from "../sqlite/session/result-room.js";
-import type { HranaLimits } from "./limits.js";
+import { ReplicationError } from "../replication/errors.ts";
+import type { ResultRoom } from "../sqlite/session/result-room.ts";
+import type { HranaLimits } from "./limits.ts";
 
 /** The rest is for small requests, which stalled downloads therefore cannot lock out. */
 const LARGE_SHARE = 0.75;

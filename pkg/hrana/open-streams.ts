@@ -1,5 +1,5 @@
-import type { Client } from "../admin/listeners/access.js";
-import type { Clock, Histogram, Logger, Metrics } from "../runtime/index.js";
+import type { Client } from "../admin/listeners/access.ts";
+import type { Clock, Histogram, Logger, Metrics } from "../runtime/index.ts";
 
 const DURATION_BUCKETS = [0.001, 0.005, 0.025, 0.1, 0.5, 2.5, 10, 60];
 const STATEMENT_CHARS_MAX = 1_000;

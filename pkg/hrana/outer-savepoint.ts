@@ -1,5 +1,5 @@
-import type { Control } from "../sqlite/session/control.js";
-import type { SavedTransaction } from "./baton-format.js";
+import type { Control } from "../sqlite/session/control.ts";
+import type { SavedTransaction } from "./baton-format.ts";
 
 /** Maximum number of inner savepoints in a baton, which may be part of a URL. */
 const SAVED_NAMES_MAX = 100;

@@ -1,12 +1,12 @@
 /** Hrana binds by SQLite's parameter numbers and full names. */
 
-import { ReplicationError } from "../replication/errors.js";
-import { invalid, SqliteError } from "../sqlite/errors.js";
-import { bindValues, type Parameters, parametersOf } from "../sqlite/sql/parameters.js";
-import { StatementCache } from "../sqlite/sql/statement-cache.js";
-import { type Token, tokenize } from "../sqlite/sql/tokens.js";
-import type { SqlParams, SqlValue } from "../sqlite/values.js";
-import type { SqlText, Statement } from "./requests.js";
+import { ReplicationError } from "../replication/errors.ts";
+import { invalid, SqliteError } from "../sqlite/errors.ts";
+import { bindValues, type Parameters, parametersOf } from "../sqlite/sql/parameters.ts";
+import { StatementCache } from "../sqlite/sql/statement-cache.ts";
+import { type Token, tokenize } from "../sqlite/sql/tokens.ts";
+import type { SqlParams, SqlValue } from "../sqlite/values.ts";
+import type { SqlText, Statement } from "./requests.ts";
 
 /** What the repeated uses of arguments may add to a statement that is rewritten to use only `?`. */
 const REPEATED_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,16 +1,16 @@
 /** Runs one HTTP request on its stream, on the node that has the stream. */
 
-import { admitSql, endsTurn, nextTurn } from "./admission.js";
-import { type Batons, closeStream, type HttpStream } from "./batons.js";
-import { discardedStateError, discardedStateOf } from "./discarded-state.js";
-import type { Allocation } from "./memory.js";
-import { type Call, partOf, RequestIds } from "./request-ids.js";
-import type { StreamRequest } from "./requests.js";
-import { asList, decodeBatch, decodeRequest, type Fields } from "./requests.js";
-import { encodeError, pragmaNotRecorded } from "./responses.js";
-import { isStatementAndClose, type Resumption, responseHeader } from "./resumption.js";
-import type { Stream } from "./stream.js";
-import { openCursor, respond } from "./stream-requests.js";
+import { admitSql, endsTurn, nextTurn } from "./admission.ts";
+import { type Batons, closeStream, type HttpStream } from "./batons.ts";
+import { discardedStateError, discardedStateOf } from "./discarded-state.ts";
+import type { Allocation } from "./memory.ts";
+import { type Call, partOf, RequestIds } from "./request-ids.ts";
+import type { StreamRequest } from "./requests.ts";
+import { asList, decodeBatch, decodeRequest, type Fields } from "./requests.ts";
+import { encodeError, pragmaNotRecorded } from "./responses.ts";
+import { isStatementAndClose, type Resumption, responseHeader } from "./resumption.ts";
+import type { Stream } from "./stream.ts";
+import { openCursor, respond } from "./stream-requests.ts";
 
 const CLOSED = '{"type":"close"}';
 const success = (response: string): string => `{"type":"ok","response":${response}}`;

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { once } from "../base/once.js";
-import { GENERATED_MS, idCreatedMs } from "../replication/attempt.js";
-import type { DerivedId } from "../sqlite/api/connection.js";
-import { verbOf } from "../sqlite/sql/classify.js";
-import { scanStatements, scanTokens } from "../sqlite/sql/tokens.js";
-import type { Allocation } from "./memory.js";
-import type { SqlText, StreamRequest } from "./requests.js";
+import { once } from "../base/once.ts";
+import { GENERATED_MS, idCreatedMs } from "../replication/attempt.ts";
+import type { DerivedId } from "../sqlite/api/connection.ts";
+import { verbOf } from "../sqlite/sql/classify.ts";
+import { scanStatements, scanTokens } from "../sqlite/sql/tokens.ts";
+import type { Allocation } from "./memory.ts";
+import type { SqlText, StreamRequest } from "./requests.ts";
 
 /** A part of one HTTP request or WebSocket message. */
 export interface Call {

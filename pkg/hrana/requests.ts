@@ -1,8 +1,8 @@
 /** Decodes Hrana's JSON. Unknown fields are ignored, as the specification requires. */
 
-import { HTTP_LIMITS } from "../admin/http/limits.js";
-import { invalid } from "../sqlite/errors.js";
-import type { SqlValue } from "../sqlite/values.js";
+import { HTTP_LIMITS } from "../admin/http/limits.ts";
+import { invalid } from "../sqlite/errors.ts";
+import type { SqlValue } from "../sqlite/values.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 /** A number is an `sql_id` that is not stored, which fails only its own statement. */

@@ -1,11 +1,11 @@
 /** Encodes results as Hrana's JSON. Text is built directly, so that its size is known row by row. */
 
-import { PROBLEMS } from "../admin/http/problem.js";
-import { messageOf } from "../base/message-of.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { Column } from "../sqlite/api/connection.js";
-import { sqliteCodeOf } from "../sqlite/errors.js";
-import type { SqlValue } from "../sqlite/values.js";
+import { PROBLEMS } from "../admin/http/problem.ts";
+import { messageOf } from "../base/message-of.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { Column } from "../sqlite/api/connection.ts";
+import { sqliteCodeOf } from "../sqlite/errors.ts";
+import type { SqlValue } from "../sqlite/values.ts";
 
 /** The JSON fragments of one statement's result. */
 export interface EncodedResult {
@@ -22,11 +22,11 @@ export interface StepOutcome {
 
 /** An error with one of the codes of libSQL's own server, which its clients recognize. */
 export class HranaError extends Error {
-  constructor(
-    readonly code: "STREAM_EXPIRED" | "RESPONSE_TOO_LARGE",
-    message: string,
-  ) {
+  readonly code: "STREAM_EXPIRED" | "RESPONSE_TOO_LARGE";
+
+  constructor(code: "STREAM_EXPIRED" | "RESPONSE_TOO_LARGE", message: string) {
     super(message);
+    this.code = code;
   }
 }
 

@@ -5,7 +5,7 @@
  */
 
 import type { IncomingMessage } from "node:http";
-import type { Fields } from "./requests.js";
+import type { Fields } from "./requests.ts";
 
 const RESUMING = /^\/resume\/([\w.-]+)(\/.*)$/;
 

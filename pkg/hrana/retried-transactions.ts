@@ -1,14 +1,14 @@
-import { messageOf } from "../base/message-of.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { DerivedId, ListenerConnection } from "../sqlite/api/connection.js";
-import type { ConnectionState } from "../sqlite/format/execution.js";
-import type { Control } from "../sqlite/session/control.js";
-import type { Token } from "../sqlite/sql/tokens.js";
-import type { HranaNode } from "./context.js";
-import type { Allocation } from "./memory.js";
-import { OuterSavepoint } from "./outer-savepoint.js";
-import type { Call } from "./request-ids.js";
-import { readsCounter, type StreamCounters } from "./stream-counters.js";
+import { messageOf } from "../base/message-of.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { DerivedId, ListenerConnection } from "../sqlite/api/connection.ts";
+import type { ConnectionState } from "../sqlite/format/execution.ts";
+import type { Control } from "../sqlite/session/control.ts";
+import type { Token } from "../sqlite/sql/tokens.ts";
+import type { HranaNode } from "./context.ts";
+import type { Allocation } from "./memory.ts";
+import { OuterSavepoint } from "./outer-savepoint.ts";
+import type { Call } from "./request-ids.ts";
+import { readsCounter, type StreamCounters } from "./stream-counters.ts";
 
 /**
  * Skips the transactions of one stream that an earlier attempt of the request has committed, and

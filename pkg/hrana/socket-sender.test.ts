@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { nextTurn, systemTimers } from "../runtime/node/time.js";
-import { SocketSender } from "./socket-sender.js";
+import { nextTurn, systemTimers } from "../runtime/node/time.ts";
+import { SocketSender } from "./socket-sender.ts";
 
 it("responses of consecutive turns share a system call, in order and up to a limit", async () => {
   const writes: string[][] = [];

@@ -1,6 +1,6 @@
 import type { Writable } from "node:stream";
 import type { WebSocket } from "ws";
-import type { HranaContext } from "./context.js";
+import type { HranaContext } from "./context.ts";
 
 /** A longer wait would leave the client idle. */
 const GATHERED_MESSAGES_MAX = 12;

@@ -1,23 +1,23 @@
-import type { Client } from "../admin/listeners/access.js";
-import type { Cancel } from "../runtime/index.js";
-import { invalid } from "../sqlite/errors.js";
-import { admitSql } from "./admission.js";
-import { wholeTransactionAt } from "./batch-plan.js";
-import type { HranaContext } from "./context.js";
-import { discardedStateError, discardedStateOf } from "./discarded-state.js";
-import { Allocation } from "./memory.js";
+import type { Client } from "../admin/listeners/access.ts";
+import type { Cancel } from "../runtime/index.ts";
+import { invalid } from "../sqlite/errors.ts";
+import { admitSql } from "./admission.ts";
+import { wholeTransactionAt } from "./batch-plan.ts";
+import type { HranaContext } from "./context.ts";
+import { discardedStateError, discardedStateOf } from "./discarded-state.ts";
+import { Allocation } from "./memory.ts";
 import {
   asInteger,
   decodeBatch,
   decodeRequest,
   type Fields,
   type StreamRequest,
-} from "./requests.js";
-import { pragmaNotRecorded } from "./responses.js";
-import type { SocketSender } from "./socket-sender.js";
-import { StoredSql } from "./stored-sql.js";
-import { Stream } from "./stream.js";
-import { openCursor, respond } from "./stream-requests.js";
+} from "./requests.ts";
+import { pragmaNotRecorded } from "./responses.ts";
+import type { SocketSender } from "./socket-sender.ts";
+import { StoredSql } from "./stored-sql.ts";
+import { Stream } from "./stream.ts";
+import { openCursor, respond } from "./stream-requests.ts";
 
 /** An id stays in use even if its stream or cursor failed to open. */
 const ID_BYTES = 256;

@@ -1,11 +1,11 @@
 /** Estimates the memory that the SQL of a request takes while it is tokenized and compiled. */
 
-import { SQLITE_LIMITS } from "../sqlite/limits.js";
-import { type BulkData, countLiterals } from "../sqlite/sql/literal-lists.js";
-import { PARAMETERS_MAX } from "../sqlite/sql/parameters.js";
-import { scanStatements, scanTokens, type Token } from "../sqlite/sql/tokens.js";
-import { textsOf } from "./request-ids.js";
-import type { StreamRequest } from "./requests.js";
+import { SQLITE_LIMITS } from "../sqlite/limits.ts";
+import { type BulkData, countLiterals } from "../sqlite/sql/literal-lists.ts";
+import { PARAMETERS_MAX } from "../sqlite/sql/parameters.ts";
+import { scanStatements, scanTokens, type Token } from "../sqlite/sql/tokens.ts";
+import { textsOf } from "./request-ids.ts";
+import type { StreamRequest } from "./requests.ts";
 
 /** A token in the listener, which keeps those of a whole batch. */
 const TOKEN_BYTES = 90;

@@ -1,6 +1,6 @@
-import { invalid } from "../sqlite/errors.js";
-import { Allocation, type MemoryPool } from "./memory.js";
-import { asInteger, asString, type Fields, type SqlLookup } from "./requests.js";
+import { invalid } from "../sqlite/errors.ts";
+import { Allocation, type MemoryPool } from "./memory.ts";
+import { asInteger, asString, type Fields, type SqlLookup } from "./requests.ts";
 
 const sizeOf = (sql: string): number => 64 + 2 * sql.length;
 

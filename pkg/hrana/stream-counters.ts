@@ -1,8 +1,8 @@
-import type { ListenerConnection } from "../sqlite/api/connection.js";
-import { invalid } from "../sqlite/errors.js";
-import { verbOf } from "../sqlite/sql/classify.js";
-import { leadingWords, type Token } from "../sqlite/sql/tokens.js";
-import { COUNTERS, type SavedCounters } from "./baton-format.js";
+import type { ListenerConnection } from "../sqlite/api/connection.ts";
+import { invalid } from "../sqlite/errors.ts";
+import { verbOf } from "../sqlite/sql/classify.ts";
+import { leadingWords, type Token } from "../sqlite/sql/tokens.ts";
+import { COUNTERS, type SavedCounters } from "./baton-format.ts";
 
 const DML = /^(insert|replace|update|delete)$/;
 const INSERTS = /^(insert|replace)$/;

@@ -1,11 +1,11 @@
-import { mayWrite } from "../admin/auth/principal.js";
-import type { Client } from "../admin/listeners/access.js";
-import type { ConnectionResult, ListenerConnection } from "../sqlite/api/connection.js";
-import type { Control } from "../sqlite/session/control.js";
-import type { Token } from "../sqlite/sql/tokens.js";
-import type { SavedForeignKeys } from "./baton-format.js";
-import { tableWriteOf } from "./cascades.js";
-import { copiedTables, type DiscardedPragmas, type Flags } from "./foreign-keys.js";
+import { mayWrite } from "../admin/auth/principal.ts";
+import type { Client } from "../admin/listeners/access.ts";
+import type { ConnectionResult, ListenerConnection } from "../sqlite/api/connection.ts";
+import type { Control } from "../sqlite/session/control.ts";
+import type { Token } from "../sqlite/sql/tokens.ts";
+import type { SavedForeignKeys } from "./baton-format.ts";
+import { tableWriteOf } from "./cascades.ts";
+import { copiedTables, type DiscardedPragmas, type Flags } from "./foreign-keys.ts";
 
 /** Further tables get no flag of their own, because the cluster stores a limited number. */
 const COPIED_TABLES_MAX = 100;

@@ -1,17 +1,17 @@
 /** Runs the requests that HTTP and WebSocket have in common, and encodes their responses. */
 
-import { messageOf } from "../base/message-of.js";
-import type { ConnectionResult } from "../sqlite/api/connection.js";
-import { statementsOf, verbOf } from "../sqlite/sql/classify.js";
-import { parametersOf } from "../sqlite/sql/parameters.js";
-import { textOf, tokenize } from "../sqlite/sql/tokens.js";
-import { endsTurn, nextTurn } from "./admission.js";
-import { holds, type WholeTransaction, wholeTransactionAt } from "./batch-plan.js";
-import type { HranaContext } from "./context.js";
-import type { Allocation } from "./memory.js";
-import { bindStatement, resolveSql } from "./parameters.js";
-import { type Call, partOf } from "./request-ids.js";
-import type { Statement, Step, StreamRequest } from "./requests.js";
+import { messageOf } from "../base/message-of.ts";
+import type { ConnectionResult } from "../sqlite/api/connection.ts";
+import { statementsOf, verbOf } from "../sqlite/sql/classify.ts";
+import { parametersOf } from "../sqlite/sql/parameters.ts";
+import { textOf, tokenize } from "../sqlite/sql/tokens.ts";
+import { endsTurn, nextTurn } from "./admission.ts";
+import { holds, type WholeTransaction, wholeTransactionAt } from "./batch-plan.ts";
+import type { HranaContext } from "./context.ts";
+import type { Allocation } from "./memory.ts";
+import { bindStatement, resolveSql } from "./parameters.ts";
+import { type Call, partOf } from "./request-ids.ts";
+import type { Statement, Step, StreamRequest } from "./requests.ts";
 import {
   cursorEntries,
   type EncodedResult,
@@ -22,8 +22,8 @@ import {
   encodeValue,
   HranaError,
   type StepOutcome,
-} from "./responses.js";
-import { NO_RESULT, type Stream } from "./stream.js";
+} from "./responses.ts";
+import { NO_RESULT, type Stream } from "./stream.ts";
 
 /** The memory of a result or a row besides its text. */
 const RESULT_BYTES = 256;

@@ -1,27 +1,27 @@
-import { mayWrite } from "../admin/auth/principal.js";
-import type { Client } from "../admin/listeners/access.js";
-import { mayOtherNodeServe, ReplicationError } from "../replication/errors.js";
+import { mayWrite } from "../admin/auth/principal.ts";
+import type { Client } from "../admin/listeners/access.ts";
+import { mayOtherNodeServe, ReplicationError } from "../replication/errors.ts";
 import type {
   BatchResult,
   ConnectionResult,
   Description,
   ListenerConnection,
-} from "../sqlite/api/connection.js";
-import { invalid, sqliteCodeOf } from "../sqlite/errors.js";
-import { parseControl } from "../sqlite/session/control.js";
-import { hasPattern } from "../sqlite/sql/blob-patterns.js";
-import { classify, verbOf } from "../sqlite/sql/classify.js";
-import type { Baton, SavedStream } from "./baton-format.js";
-import { withBlobsAsText, withOriginalNames } from "./blob-patterns.js";
-import type { HranaContext } from "./context.js";
-import type { Activity } from "./open-streams.js";
-import { OuterSavepoint } from "./outer-savepoint.js";
-import type { BoundStatement } from "./parameters.js";
-import type { Call } from "./request-ids.js";
-import { shuttingDown, streamExpired } from "./responses.js";
-import { RetriedTransactions, resultLost } from "./retried-transactions.js";
-import { StreamCounters } from "./stream-counters.js";
-import { StreamForeignKeys } from "./stream-foreign-keys.js";
+} from "../sqlite/api/connection.ts";
+import { invalid, sqliteCodeOf } from "../sqlite/errors.ts";
+import { parseControl } from "../sqlite/session/control.ts";
+import { hasPattern } from "../sqlite/sql/blob-patterns.ts";
+import { classify, verbOf } from "../sqlite/sql/classify.ts";
+import type { Baton, SavedStream } from "./baton-format.ts";
+import { withBlobsAsText, withOriginalNames } from "./blob-patterns.ts";
+import type { HranaContext } from "./context.ts";
+import type { Activity } from "./open-streams.ts";
+import { OuterSavepoint } from "./outer-savepoint.ts";
+import type { BoundStatement } from "./parameters.ts";
+import type { Call } from "./request-ids.ts";
+import { shuttingDown, streamExpired } from "./responses.ts";
+import { RetriedTransactions, resultLost } from "./retried-transactions.ts";
+import { StreamCounters } from "./stream-counters.ts";
+import { StreamForeignKeys } from "./stream-foreign-keys.ts";
 
 /** How many statements of a batch an operator sees. */
 const LISTED_STATEMENTS_MAX = 10;

@@ -1,19 +1,19 @@
 import type { IncomingMessage } from "node:http";
 import type { WebSocket } from "ws";
-import type { Credentials } from "../admin/auth/authentication.js";
-import type { Client } from "../admin/listeners/access.js";
-import { jsonSize } from "../admin/memory/json-size.js";
-import { messageOf } from "../base/message-of.js";
-import { type ErrorCode, ReplicationError } from "../replication/errors.js";
-import type { Cancel } from "../runtime/index.js";
-import { invalid } from "../sqlite/errors.js";
-import { admitMessage } from "./admission.js";
-import type { HranaContext } from "./context.js";
-import { Allocation, DECODED_FACTOR } from "./memory.js";
-import { asFields, asInteger, asString, type Fields, isAbsent } from "./requests.js";
-import { encodeError, shuttingDown } from "./responses.js";
-import { SocketSender } from "./socket-sender.js";
-import { SocketStreams } from "./socket-streams.js";
+import type { Credentials } from "../admin/auth/authentication.ts";
+import type { Client } from "../admin/listeners/access.ts";
+import { jsonSize } from "../admin/memory/json-size.ts";
+import { messageOf } from "../base/message-of.ts";
+import { type ErrorCode, ReplicationError } from "../replication/errors.ts";
+import type { Cancel } from "../runtime/index.ts";
+import { invalid } from "../sqlite/errors.ts";
+import { admitMessage } from "./admission.ts";
+import type { HranaContext } from "./context.ts";
+import { Allocation, DECODED_FACTOR } from "./memory.ts";
+import { asFields, asInteger, asString, type Fields, isAbsent } from "./requests.ts";
+import { encodeError, shuttingDown } from "./responses.ts";
+import { SocketSender } from "./socket-sender.ts";
+import { SocketStreams } from "./socket-streams.ts";
 
 /** RFC 6455, sections 5.2 and 7.4. */
 const FRAME_HEADER_BYTES_MAX = 14;

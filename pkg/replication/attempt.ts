@@ -1,6 +1,6 @@
 /** How the calls under one request id are told apart in the log. Every name here is a format. */
 
-import { uuidV7TimeMs } from "../runtime/uuid.js";
+import { uuidV7TimeMs } from "../runtime/uuid.ts";
 
 /** The first format level that stores a refusal under its attempt, and archives request ids. */
 export const ATTEMPTS_LEVEL = 14;

@@ -5,9 +5,9 @@ import {
   type Position,
   toLogIndex,
   toTerm,
-} from "../base/index.js";
-import { ReplicationError } from "./errors.js";
-import type { Bookmark } from "./replicator.js";
+} from "../base/index.ts";
+import { ReplicationError } from "./errors.ts";
+import type { Bookmark } from "./replicator.ts";
 
 const FORM = /^nb1:(0|[1-9a-z][0-9a-z]{0,10}):(0|[1-9a-z][0-9a-z]{0,10})(?::([0-9a-f]{16}))?$/;
 

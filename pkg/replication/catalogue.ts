@@ -1,4 +1,4 @@
-import { diagnosisText, type HealthProblem, type ProblemCode, type Remedy } from "./problem.js";
+import { diagnosisText, type HealthProblem, type ProblemCode, type Remedy } from "./problem.ts";
 
 export const CHECK_NAMES = [
   "loop",

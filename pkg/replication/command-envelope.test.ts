@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { decodeEnvelope, envelopeHead, envelopeTail, replaceCommand } from "./command-envelope.js";
+import { decodeEnvelope, envelopeHead, envelopeTail, replaceCommand } from "./command-envelope.ts";
 
 const base64 = (bytes: number): string => Buffer.alloc(bytes, "\u00ff\u00fe?>a").toString("base64");
 const LARGE = base64(3 * 2 ** 18);

@@ -5,10 +5,10 @@
  * From format level 14, `"Attempt":"<id>"` follows a caller's request id.
  */
 
-import { asBuffer } from "../base/bytes.js";
-import { parseRequestId } from "../base/index.js";
-import type { Command } from "./command.js";
-import { ReplicationError } from "./errors.js";
+import { asBuffer } from "../base/bytes.ts";
+import { parseRequestId } from "../base/index.ts";
+import type { Command } from "./command.ts";
+import { ReplicationError } from "./errors.ts";
 
 /** Maximum size of a command's data. It affects command results, so it never changes. */
 export const COMMAND_DATA_BYTES_MAX = 16 * 1024 * 1024;

@@ -1,4 +1,4 @@
-import type { RequestId } from "../base/index.js";
+import type { RequestId } from "../base/index.ts";
 
 /**
  * Command type codes, as used on the wire and in the log. They match those of the original

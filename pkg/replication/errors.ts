@@ -1,4 +1,4 @@
-import type { NodeId } from "../base/index.js";
+import type { NodeId } from "../base/index.ts";
 
 /**
  * The error codes of all front ends. The error reference in the manual documents each one, and a
@@ -147,6 +147,8 @@ export const STORED_KEY_REUSED_MESSAGE =
  * ```
  */
 export class ReplicationError extends Error {
+  readonly code: ErrorCode;
+  readonly details: ErrorDetails;
   override readonly name = "ReplicationError";
   /**
    * Set if the application refused the command: the arguments of `reject`, or an instance of one of
@@ -156,12 +158,14 @@ export class ReplicationError extends Error {
   /** Set if the command threw an exception that the definition does not declare. */
   declare readonly exception?: ApplicationError;
   constructor(
-    readonly code: ErrorCode,
+    code: ErrorCode,
     message: string,
-    readonly details: ErrorDetails = {},
+    details: ErrorDetails = {},
     options?: ErrorOptions,
   ) {
     super(message === STORED_KEY_REUSED_MESSAGE ? KEY_REUSED_MESSAGE : message, options);
+    this.code = code;
+    this.details = details;
     Object.assign(this, applicationErrorsOf(details));
   }
 

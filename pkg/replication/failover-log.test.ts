@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.js";
-import { toTerm } from "../base/index.js";
-import { silentLogger } from "../runtime/index.js";
-import { FailoverLog } from "./failover-log.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.ts";
+import { toTerm } from "../base/index.ts";
+import { silentLogger } from "../runtime/index.ts";
+import { FailoverLog } from "./failover-log.ts";
 
 const PATH = "/data/failovers.jsonl";
 

@@ -1,7 +1,7 @@
-import { isSafeCount, type Term, toTerm } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import { readFile, replaceFile } from "../runtime/files.js";
-import type { Clock, FileSystem, Logger } from "../runtime/index.js";
+import { isSafeCount, type Term, toTerm } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import { readFile, replaceFile } from "../runtime/files.ts";
+import type { Clock, FileSystem, Logger } from "../runtime/index.ts";
 
 const NAME = "failovers.jsonl";
 /** Maximum number of events kept. The oldest are dropped first. */

@@ -1,6 +1,6 @@
-import type { LogIndex, NodeId, Term } from "../base/index.js";
-import type { Mode } from "./mode-names.js";
-import type { HealthProblem } from "./problem.js";
+import type { LogIndex, NodeId, Term } from "../base/index.ts";
+import type { Mode } from "./mode-names.ts";
+import type { HealthProblem } from "./problem.ts";
 
 export interface PeerHealth {
   readonly id: string;

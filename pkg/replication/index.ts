@@ -17,12 +17,12 @@ export type {
   OpenChannel,
   ToNode,
   WriteResultData,
-} from "./client/channel.js";
-export type { MemberCalls } from "./client/member-calls.js";
-export { describeFailure } from "./client/node-host.js";
-export { ReplicatorClient } from "./client/replicator-client.js";
-export { type Command, CommandType } from "./command.js";
-export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.js";
+} from "./client/channel.ts";
+export type { MemberCalls } from "./client/member-calls.ts";
+export { describeFailure } from "./client/node-host.ts";
+export { ReplicatorClient } from "./client/replicator-client.ts";
+export { type Command, CommandType } from "./command.ts";
+export { type ErrorCode, fromErrorData, type Outcome, ReplicationError } from "./errors.ts";
 export type {
   BackupHealth,
   Health,
@@ -30,15 +30,15 @@ export type {
   HistoryHealth,
   PeerHealth,
   RegionHealth,
-} from "./health-types.js";
-export { DEFAULT_LIMITS, type ReplicationLimits } from "./limits.js";
-export type { ArchiveHost, LogArchive } from "./mode/log-archive.js";
-export type { LogHold } from "./mode/log-retention.js";
-export type { WriteResult } from "./mode/tickets.js";
-export type { GatedWrite, GateHost, WriteGate } from "./mode/write-gate.js";
-export { PayloadPacker, unpackPayloads } from "./payload.js";
-export type { PeerCredentials } from "./peer-credentials.js";
-export type { HealthProblem, ProblemCode, Remedy, RemedyCommand } from "./problem.js";
+} from "./health-types.ts";
+export { DEFAULT_LIMITS, type ReplicationLimits } from "./limits.ts";
+export type { ArchiveHost, LogArchive } from "./mode/log-archive.ts";
+export type { LogHold } from "./mode/log-retention.ts";
+export type { WriteResult } from "./mode/tickets.ts";
+export type { GatedWrite, GateHost, WriteGate } from "./mode/write-gate.ts";
+export { PayloadPacker, unpackPayloads } from "./payload.ts";
+export type { PeerCredentials } from "./peer-credentials.ts";
+export type { HealthProblem, ProblemCode, Remedy, RemedyCommand } from "./problem.ts";
 export type {
   RegionChangeRange,
   RegionComparison,
@@ -46,7 +46,7 @@ export type {
   RegionRejoinResult,
   RegionRepairResult,
   RegionsVerification,
-} from "./region-results.js";
+} from "./region-results.ts";
 export {
   type ApplyOptions,
   type Bookmark,
@@ -60,4 +60,4 @@ export {
   type Replicator,
   type ReplicatorEvent,
   type WriteOptions,
-} from "./replicator.js";
+} from "./replicator.ts";

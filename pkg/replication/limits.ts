@@ -1,4 +1,4 @@
-import { invariant } from "../base/index.js";
+import { invariant } from "../base/index.ts";
 
 /** The limits of the replication loop. `checkLimits` validates them at startup. */
 export interface ReplicationLimits {

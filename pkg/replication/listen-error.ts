@@ -1,4 +1,4 @@
-import { ReplicationError } from "./errors.js";
+import { ReplicationError } from "./errors.ts";
 
 const LISTENERS = {
   admin: ["The admin listener", "NORNICDB_ADMIN_ADDR"],

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { parseRequestId, type RequestId } from "../base/index.js";
-import { PayloadPacker, toTimestamp, unpackPayloads } from "./payload.js";
+import { parseRequestId, type RequestId } from "../base/index.ts";
+import { PayloadPacker, toTimestamp, unpackPayloads } from "./payload.ts";
 
 const decode = (bytes: Uint8Array) => JSON.parse(Buffer.from(bytes).toString("utf8"));
 

@@ -1,8 +1,8 @@
-import { allocateBytes, asBuffer } from "../base/bytes.js";
-import type { JsonValue, RequestId } from "../base/index.js";
-import type { CommandTypeCode } from "./command.js";
-import { envelopeHead, envelopeTail } from "./command-envelope.js";
-import type { Durability } from "./replicator.js";
+import { allocateBytes, asBuffer } from "../base/bytes.ts";
+import type { JsonValue, RequestId } from "../base/index.ts";
+import type { CommandTypeCode } from "./command.ts";
+import { envelopeHead, envelopeTail } from "./command-envelope.ts";
+import type { Durability } from "./replicator.ts";
 
 /**
  * Matches the characters to escape in a request id: quotes and backslashes, as JSON requires, and

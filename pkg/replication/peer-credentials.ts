@@ -1,4 +1,4 @@
-import type { TlsOptions } from "../runtime/index.js";
+import type { TlsOptions } from "../runtime/index.ts";
 
 /** The credentials with which a node authenticates to its peers. */
 export interface PeerCredentials {

@@ -1,4 +1,4 @@
-import { sh } from "../base/shell.js";
+import { sh } from "../base/shell.ts";
 
 /** The reference page "Problems" describes each code. Later releases may add codes. */
 export type ProblemCode =

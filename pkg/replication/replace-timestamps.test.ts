@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { asText, replaceTimestamps } from "./command-envelope.js";
-import { toTimestamp } from "./payload.js";
+import { asText, replaceTimestamps } from "./command-envelope.ts";
+import { toTimestamp } from "./payload.ts";
 
 const time = fc.constantFrom(1_000, 1_100, 1_110, 1_111).map(toTimestamp);
 const id = fc.oneof(fc.string({ maxLength: 20 }), fc.constant(',"Timestamp":"'));

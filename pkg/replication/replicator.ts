@@ -1,8 +1,8 @@
-import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.js";
-import type { Command } from "./command.js";
-import type { Health } from "./health-types.js";
-import { MODES, type Mode } from "./mode-names.js";
-import type { WriteRouting } from "./write-routing.js";
+import type { JsonValue, LogIndex, NodeId, Position, Term } from "../base/index.ts";
+import type { Command } from "./command.ts";
+import type { Health } from "./health-types.ts";
+import { MODES, type Mode } from "./mode-names.ts";
+import type { WriteRouting } from "./write-routing.ts";
 
 /**
  * A replicated state machine in any replication mode. Calls may be concurrent, and one caller's

@@ -3,8 +3,8 @@
  * and where it runs; `Dispatcher` reads it. Names and arguments are peer formats.
  */
 
-import type { JsonValue } from "../base/index.js";
-import type { Mode } from "./replicator.js";
+import type { JsonValue } from "../base/index.ts";
+import type { Mode } from "./replicator.ts";
 
 /** A JSON Schema, for the OpenAPI description. The command's handler validates the value. */
 type ArgumentSchema = { readonly [keyword: string]: JsonValue };

@@ -3,7 +3,7 @@
  * the idempotency cache, which replicas compare. They cannot change, and only this module parses them.
  */
 
-import type { ReplicationError } from "./errors.js";
+import type { ReplicationError } from "./errors.ts";
 
 interface FailoverCause {
   readonly isFirstLeader: boolean;

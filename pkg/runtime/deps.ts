@@ -1,5 +1,5 @@
-import type { Logger } from "./logger.js";
-import type { Clock, Timers } from "./time.js";
+import type { Logger } from "./logger.ts";
+import type { Clock, Timers } from "./time.ts";
 
 /** The ports that most long-running components need. */
 export interface RuntimeDeps {

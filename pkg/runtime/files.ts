@@ -1,7 +1,7 @@
 /** Whole-file operations on top of the `FileSystem` port. */
 
 import { dirname } from "node:path";
-import type { File, FileSystem } from "./file-system.js";
+import type { File, FileSystem } from "./file-system.ts";
 
 /** Sync after this many bytes: one large fsync at the end would stall the WAL's fsyncs. */
 const SYNC_BYTES = 16 * 1024 * 1024;

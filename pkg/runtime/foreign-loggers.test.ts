@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { toLogger } from "./logger.js";
+import { toLogger } from "./logger.ts";
 
 const levels = () => ({ log: vi.fn(), warn: vi.fn(), error: vi.fn(), debug: vi.fn() });
 

@@ -1,4 +1,4 @@
-import type { TlsOptions } from "./network.js";
+import type { TlsOptions } from "./network.ts";
 
 export interface HttpRequest {
   readonly method: "GET" | "POST";

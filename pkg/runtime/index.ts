@@ -7,9 +7,9 @@
  * monotonic clock, and data is durable only after an explicit sync.
  */
 
-export type { RuntimeDeps } from "./deps.js";
-export type { File, FileLock, FileSystem } from "./file-system.js";
-export type { HttpClient, HttpRequest } from "./http-client.js";
+export type { RuntimeDeps } from "./deps.ts";
+export type { File, FileLock, FileSystem } from "./file-system.ts";
+export type { HttpClient, HttpRequest } from "./http-client.ts";
 export {
   type LogFields,
   type Logger,
@@ -17,8 +17,8 @@ export {
   silentLogger,
   toLogger,
   type WithAnyLogger,
-} from "./logger.js";
-export { type Counter, type Gauge, type Histogram, type Metrics, noMetrics } from "./metrics.js";
+} from "./logger.ts";
+export { type Counter, type Gauge, type Histogram, type Metrics, noMetrics } from "./metrics.ts";
 export type {
   Address,
   ConnectOptions,
@@ -29,7 +29,7 @@ export type {
   Stream,
   StreamHandlers,
   TlsOptions,
-} from "./network.js";
-export type { Random } from "./random.js";
-export { type Cancel, type Clock, delay, type Timers } from "./time.js";
-export { createRequestIds } from "./uuid.js";
+} from "./network.ts";
+export type { Random } from "./random.ts";
+export { type Cancel, type Clock, delay, type Timers } from "./time.ts";
+export { createRequestIds } from "./uuid.ts";

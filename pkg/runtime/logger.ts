@@ -1,4 +1,4 @@
-import { printable, printableJson, printableText } from "../base/printable.js";
+import { printable, printableJson, printableText } from "../base/printable.ts";
 
 export type LogLevel = "debug" | "info" | "warn" | "error";
 

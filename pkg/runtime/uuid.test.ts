@@ -1,6 +1,6 @@
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "../../test/support/index.js";
-import { createRequestIds, isUuidV7Before } from "./uuid.js";
+import { seededRandom } from "../../test/support/index.ts";
+import { createRequestIds, isUuidV7Before } from "./uuid.ts";
 
 function withClock() {
   let nowMs = 1_767_225_600_123;

@@ -1,6 +1,6 @@
-import type { RequestId } from "../base/index.js";
-import type { Random } from "./random.js";
-import type { Clock } from "./time.js";
+import type { RequestId } from "../base/index.ts";
+import type { Random } from "./random.ts";
+import type { Clock } from "./time.ts";
 
 const codesOf = (text: string): number[] => Array.from(text, (one) => one.charCodeAt(0));
 

@@ -4,14 +4,14 @@
  * one at a time and all randomness is seeded, so a seed always gives the same run. Used by this
  * repository's simulations and by the published `simulate`.
  */
-export { NodeTime } from "./node-time.js";
-export { ProcessNetwork } from "./process-network.js";
-export { type Ratio, type SeededRandom, seededRandom } from "./seeded-random.js";
-export { settle } from "./settle.js";
-export { SimDisk } from "./sim-disk.js";
-export { SECTOR_BYTES } from "./sim-inode.js";
-export { type Crash, SimMachine } from "./sim-machine.js";
-export { SimNetwork } from "./sim-network.js";
-export type { StreamLink } from "./sim-stream.js";
+export { NodeTime } from "./node-time.ts";
+export { ProcessNetwork } from "./process-network.ts";
+export { type Ratio, type SeededRandom, seededRandom } from "./seeded-random.ts";
+export { settle } from "./settle.ts";
+export { SimDisk } from "./sim-disk.ts";
+export { SECTOR_BYTES } from "./sim-inode.ts";
+export { type Crash, SimMachine } from "./sim-machine.ts";
+export { SimNetwork } from "./sim-network.ts";
+export type { StreamLink } from "./sim-stream.ts";
 
-export { VirtualTime } from "./virtual-time.js";
+export { VirtualTime } from "./virtual-time.ts";

@@ -1,5 +1,5 @@
-import { invariant } from "../base/index.js";
-import type { Cancel, Clock, Timers } from "../runtime/index.js";
+import { invariant } from "../base/index.ts";
+import type { Cancel, Clock, Timers } from "../runtime/index.ts";
 
 const MILLION = 1_000_000;
 

@@ -7,7 +7,7 @@ import type {
   Stream,
   StreamHandlers,
   Timers,
-} from "../runtime/index.js";
+} from "../runtime/index.ts";
 
 /**
  * One simulated process's view of the network. Network events run on the process's event loop, so

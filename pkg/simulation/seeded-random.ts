@@ -1,5 +1,5 @@
-import { invariant } from "../base/index.js";
-import type { Random } from "../runtime/index.js";
+import { invariant } from "../base/index.ts";
+import type { Random } from "../runtime/index.ts";
 
 const WORDS = 2 ** 32;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { seededRandom } from "./seeded-random.js";
-import { SimDisk } from "./sim-disk.js";
-import { VirtualTime } from "./virtual-time.js";
+import { seededRandom } from "./seeded-random.ts";
+import { SimDisk } from "./sim-disk.ts";
+import { VirtualTime } from "./virtual-time.ts";
 
 const bytes = (size: number, fill: number) => new Uint8Array(size).fill(fill);
 

@@ -1,9 +1,9 @@
 import { posix } from "node:path";
-import type { File, FileLock, FileSystem } from "../runtime/index.js";
-import type { SeededRandom } from "./seeded-random.js";
-import { SimFolders } from "./sim-folders.js";
-import { type CrashChances, SimInode } from "./sim-inode.js";
-import type { VirtualTime } from "./virtual-time.js";
+import type { File, FileLock, FileSystem } from "../runtime/index.ts";
+import type { SeededRandom } from "./seeded-random.ts";
+import { SimFolders } from "./sim-folders.ts";
+import { type CrashChances, SimInode } from "./sim-inode.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 export interface SimDiskOptions {
   readonly time: VirtualTime;

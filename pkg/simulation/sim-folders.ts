@@ -1,6 +1,6 @@
 import { posix } from "node:path";
-import type { SeededRandom } from "./seeded-random.js";
-import type { CrashChances, SimInode } from "./sim-inode.js";
+import type { SeededRandom } from "./seeded-random.ts";
+import type { CrashChances, SimInode } from "./sim-inode.ts";
 
 /** A directory entry. */
 type Entry = SimInode | "folder";

@@ -1,5 +1,5 @@
-import { GrowingBytes } from "./growing-bytes.js";
-import type { SeededRandom } from "./seeded-random.js";
+import { GrowingBytes } from "./growing-bytes.ts";
+import type { SeededRandom } from "./seeded-random.ts";
 
 export const SECTOR_BYTES = 512;
 

@@ -1,11 +1,11 @@
 import { posix } from "node:path";
-import { invariant } from "../base/index.js";
-import type { NodeTime } from "./node-time.js";
-import { ProcessNetwork } from "./process-network.js";
-import type { SeededRandom } from "./seeded-random.js";
-import { SimDisk } from "./sim-disk.js";
-import type { SimNetwork } from "./sim-network.js";
-import type { VirtualTime } from "./virtual-time.js";
+import { invariant } from "../base/index.ts";
+import type { NodeTime } from "./node-time.ts";
+import { ProcessNetwork } from "./process-network.ts";
+import type { SeededRandom } from "./seeded-random.ts";
+import { SimDisk } from "./sim-disk.ts";
+import type { SimNetwork } from "./sim-network.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 /** What the machines of one simulation share. */
 export interface SimWorld {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { Stream } from "../runtime/index.js";
-import { seededRandom } from "./seeded-random.js";
-import { SimNetwork } from "./sim-network.js";
-import { VirtualTime } from "./virtual-time.js";
+import type { Stream } from "../runtime/index.ts";
+import { seededRandom } from "./seeded-random.ts";
+import { SimNetwork } from "./sim-network.ts";
+import { VirtualTime } from "./virtual-time.ts";
 
 async function pair(seed = 1) {
   const time = new VirtualTime();

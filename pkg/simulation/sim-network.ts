@@ -5,10 +5,10 @@ import type {
   ListenOptions,
   Network,
   Stream,
-} from "../runtime/index.js";
-import type { SeededRandom } from "./seeded-random.js";
-import { SimStream, type StreamLink } from "./sim-stream.js";
-import type { VirtualTime } from "./virtual-time.js";
+} from "../runtime/index.ts";
+import type { SeededRandom } from "./seeded-random.ts";
+import { SimStream, type StreamLink } from "./sim-stream.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 export const HEALTHY_STREAM_LINK: StreamLink = {
   delayMsMin: 1,

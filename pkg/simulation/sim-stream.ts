@@ -1,7 +1,7 @@
-import { invariant } from "../base/index.js";
-import type { Stream, StreamHandlers } from "../runtime/index.js";
-import type { SeededRandom } from "./seeded-random.js";
-import type { VirtualTime } from "./virtual-time.js";
+import { invariant } from "../base/index.ts";
+import type { Stream, StreamHandlers } from "../runtime/index.ts";
+import type { SeededRandom } from "./seeded-random.ts";
+import type { VirtualTime } from "./virtual-time.ts";
 
 /** The properties of one direction of a link. */
 export interface StreamLink {

@@ -1,8 +1,8 @@
-import { type NodeId, parseNodeId } from "../base/index.js";
-import { LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
-import { noMetrics, silentLogger } from "../runtime/index.js";
-import { createTransport } from "../transport/index.js";
-import { SimMachine } from "./sim-machine.js";
+import { type NodeId, parseNodeId } from "../base/index.ts";
+import { LeaseRegister, witnessHandler } from "../replication/arbiter/index.ts";
+import { noMetrics, silentLogger } from "../runtime/index.ts";
+import { createTransport } from "../transport/index.ts";
+import { SimMachine } from "./sim-machine.ts";
 
 const PORT = 7688;
 

@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { delay } from "../runtime/index.js";
-import { seededRandom } from "./seeded-random.js";
-import { VirtualTime } from "./virtual-time.js";
+import { delay } from "../runtime/index.ts";
+import { seededRandom } from "./seeded-random.ts";
+import { VirtualTime } from "./virtual-time.ts";
 
 describe("VirtualTime", () => {
   test("RT-25 events run by time, equal times in the order they were scheduled", async () => {

@@ -1,9 +1,9 @@
-import { invariant } from "../base/index.js";
-import type { Cancel, Clock, Timers } from "../runtime/index.js";
-import { EventQueue } from "./event-queue.js";
-import { NodeTime } from "./node-time.js";
-import { settle } from "./settle.js";
-import { TraceHash } from "./trace-hash.js";
+import { invariant } from "../base/index.ts";
+import type { Cancel, Clock, Timers } from "../runtime/index.ts";
+import { EventQueue } from "./event-queue.ts";
+import { NodeTime } from "./node-time.ts";
+import { settle } from "./settle.ts";
+import { TraceHash } from "./trace-hash.ts";
 
 /** 2026-01-01T00:00:00Z: where simulated wall clocks start by default. */
 const WALL_START_MS = 1_767_225_600_000;

@@ -1,28 +1,30 @@
-import { isError } from "../base/built-ins.js";
-import { type ErrorCode, ReplicationError } from "../replication/errors.js";
-import { StateMachineError } from "../replication/ports/state-machine.js";
+import { isError } from "../base/built-ins.ts";
+import { type ErrorCode, ReplicationError } from "../replication/errors.ts";
+import { StateMachineError } from "../replication/ports/state-machine.ts";
 
 /** SQLite failed a statement. The call had no effect, except under `OR FAIL` on a connection. */
 export class SqliteError extends Error {
+  /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
+  readonly code: string;
   override readonly name = "SqliteError";
   readonly outcome = "not_applied";
-  constructor(
-    /** SQLite's extended result code, such as `SQLITE_CONSTRAINT_UNIQUE`. */
-    readonly code: string,
-    message: string,
-  ) {
+  constructor(code: string, message: string) {
     super(message);
+    this.code = code;
   }
 }
 
 /** A connection's write has failed while it ran, which changes the connection's counters. */
 export class FailedStatement extends SqliteError {
+  readonly session: { readonly changes: number; readonly lastInsertRowid: bigint };
+
   constructor(
     code: string,
     message: string,
-    readonly session: { readonly changes: number; readonly lastInsertRowid: bigint },
+    session: { readonly changes: number; readonly lastInsertRowid: bigint },
   ) {
     super(code, message);
+    this.session = session;
   }
 }
 

@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { asBuffer } from "../base/bytes.js";
-import { invalid } from "./errors.js";
+import { asBuffer } from "../base/bytes.ts";
+import { invalid } from "./errors.ts";
 
 /** A stored value. An integer is a `bigint` only beyond ±(2^53 - 1). */
 export type SqlValue = null | number | bigint | string | Buffer;

@@ -1,10 +1,10 @@
 /** Converts an application's rejections and exceptions to JSON, and back for the caller. */
-import { envelopeFields } from "../replication/command-envelope.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { ErrorClass, Rejection } from "./definition.js";
-import { findNonJson } from "./json-check.js";
-import { MACHINE_LIMITS } from "./limits.js";
-import { type Outcome, OutcomeKind } from "./request-cache.js";
+import { envelopeFields } from "../replication/command-envelope.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { ErrorClass, Rejection } from "./definition.ts";
+import { findNonJson } from "./json-check.ts";
+import { MACHINE_LIMITS } from "./limits.ts";
+import { type Outcome, OutcomeKind } from "./request-cache.ts";
 
 /** Omits each field that cannot be sent, and names it in the message. The outcome stays the same. */
 export function encodeRejection({ code, message, fields }: Rejection): Required<Outcome> {

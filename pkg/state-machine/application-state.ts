@@ -1,24 +1,24 @@
 import { serialize } from "node:v8";
-import { isPromiseLike } from "../base/index.js";
-import { encodeRejection } from "./application-error.js";
-import { atVersion, type Migration, migrate } from "./at-version.js";
-import { compare } from "./capture/compare.js";
-import { inspect } from "./capture/inspect.js";
-import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.js";
-import { runAtOnce, type Steps } from "./capture/steps.js";
+import { isPromiseLike } from "../base/index.ts";
+import { encodeRejection } from "./application-error.ts";
+import { atVersion, type Migration, migrate } from "./at-version.ts";
+import { compare } from "./capture/compare.ts";
+import { inspect } from "./capture/inspect.ts";
+import { copyAsDecoded, decodeState, encodeTable } from "./capture/state-codec.ts";
+import { runAtOnce, type Steps } from "./capture/steps.ts";
 import {
   CHECKS,
   type CommandContext,
   reject,
   rejectionOf,
   type StateMachineDefinition,
-} from "./definition.js";
-import { findNonJson } from "./json-check.js";
-import { MACHINE_LIMITS } from "./limits.js";
-import { type Outcome, OutcomeKind } from "./request-cache.js";
-import { StateChecks } from "./state-checks.js";
-import { hashInSteps, mix } from "./state-hash.js";
-import { CommandException, contractError, refusePromise, userCodeError } from "./user-error.js";
+} from "./definition.ts";
+import { findNonJson } from "./json-check.ts";
+import { MACHINE_LIMITS } from "./limits.ts";
+import { type Outcome, OutcomeKind } from "./request-cache.ts";
+import { StateChecks } from "./state-checks.ts";
+import { hashInSteps, mix } from "./state-hash.ts";
+import { CommandException, contractError, refusePromise, userCodeError } from "./user-error.ts";
 
 export interface AnyDefinition<State extends object>
   extends StateMachineDefinition<State, unknown, unknown> {

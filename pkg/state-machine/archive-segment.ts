@@ -21,6 +21,9 @@ const viewOf = ({ buffer, byteOffset, length }: Uint8Array): DataView =>
 
 /** A set of digests that expire together, in the order of their insertion. Each takes 12 bytes. */
 export class ArchiveSegment {
+  readonly index: number;
+  readonly firstMs: number;
+  readonly isDated: boolean;
   count = 0;
   /** The latest timestamp of its entries. */
   lastMs = 0;
@@ -31,11 +34,11 @@ export class ArchiveSegment {
   #slots = new Uint16Array(2 * FIRST_CAPACITY);
 
   /** `index` and `firstMs` are those of its first entry. */
-  constructor(
-    readonly index: number,
-    readonly firstMs: number,
-    readonly isDated: boolean,
-  ) {}
+  constructor(index: number, firstMs: number, isDated: boolean) {
+    this.index = index;
+    this.firstMs = firstMs;
+    this.isDated = isDated;
+  }
 
   has([high, low]: IdDigest): boolean {
     return this.#slots[this.#slotOf(high, low)] !== 0;

@@ -1,7 +1,7 @@
-import { isPromiseLike } from "../base/index.js";
-import { CHECKS, type StateMachineDefinition } from "./definition.js";
-import { guardMigration } from "./migration-guard.js";
-import { contractError, userCodeError } from "./user-error.js";
+import { isPromiseLike } from "../base/index.ts";
+import { CHECKS, type StateMachineDefinition } from "./definition.ts";
+import { guardMigration } from "./migration-guard.ts";
+import { contractError, userCodeError } from "./user-error.ts";
 
 type Definition<State extends object> = StateMachineDefinition<State, unknown, unknown>;
 

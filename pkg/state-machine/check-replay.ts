@@ -1,11 +1,11 @@
-import { type LogIndex, toLogIndex } from "../base/index.js";
-import type { Entry } from "../replication/ports/index.js";
-import type { ReplayRange, ReplayResult } from "../replication/ports/state-machine.js";
-import type { AnyDefinition } from "./application-state.js";
-import { runAtOnce } from "./capture/steps.js";
-import type { InitialState } from "./initial-state.js";
-import { MachineState } from "./machine-state.js";
-import type { SnapshotStore } from "./snapshot-store.js";
+import { type LogIndex, toLogIndex } from "../base/index.ts";
+import type { Entry } from "../replication/ports/index.ts";
+import type { ReplayRange, ReplayResult } from "../replication/ports/state-machine.ts";
+import type { AnyDefinition } from "./application-state.ts";
+import { runAtOnce } from "./capture/steps.ts";
+import type { InitialState } from "./initial-state.ts";
+import { MachineState } from "./machine-state.ts";
+import type { SnapshotStore } from "./snapshot-store.ts";
 
 export interface CheckReplayDeps<State extends object> {
   readonly definition: AnyDefinition<State>;

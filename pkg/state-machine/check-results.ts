@@ -1,9 +1,9 @@
-import type { LogIndex } from "../base/index.js";
-import { decodeEnvelope } from "../replication/command-envelope.js";
-import { applicationErrorsOf, ERROR_CODES } from "../replication/errors.js";
-import type { ApplyResult, Entry } from "../replication/ports/index.js";
-import { decodeEntry } from "./decode-entry.js";
-import { findNonJson } from "./json-check.js";
+import type { LogIndex } from "../base/index.ts";
+import { decodeEnvelope } from "../replication/command-envelope.ts";
+import { applicationErrorsOf, ERROR_CODES } from "../replication/errors.ts";
+import type { ApplyResult, Entry } from "../replication/ports/index.ts";
+import { decodeEntry } from "./decode-entry.ts";
+import { findNonJson } from "./json-check.ts";
 
 /**
  * Validates the results that the state machine returned for a batch, and returns one per command. A

@@ -5,9 +5,9 @@ import {
   isPromiseLike,
   isSafeCount,
   type Position,
-} from "../base/index.js";
-import { isAbortable } from "../replication/abort/abort-entry.js";
-import { ReplicationError } from "../replication/errors.js";
+} from "../base/index.ts";
+import { isAbortable } from "../replication/abort/abort-entry.ts";
+import { ReplicationError } from "../replication/errors.ts";
 import {
   type ApplyResult,
   type Digest,
@@ -17,11 +17,11 @@ import {
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../replication/ports/index.js";
-import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
-import type { Clock } from "../runtime/index.js";
-import { checkResults } from "./check-results.js";
-import { contractError, userCodeError } from "./user-error.js";
+} from "../replication/ports/index.ts";
+import { VERIFY_LIMITS } from "../replication/verification/core/limits.ts";
+import type { Clock } from "../runtime/index.ts";
+import { checkResults } from "./check-results.ts";
+import { contractError, userCodeError } from "./user-error.ts";
 
 interface PendingCall {
   readonly method: string;

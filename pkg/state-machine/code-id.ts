@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import { UNPROVEN } from "../replication/abort/core.js";
-import type { AnyDefinition } from "./application-state.js";
-import { FIRST_VERSION } from "./at-version.js";
-import type { SourceDigest } from "./source-digest.js";
+import { UNPROVEN } from "../replication/abort/core.ts";
+import type { AnyDefinition } from "./application-state.ts";
+import { FIRST_VERSION } from "./at-version.ts";
+import type { SourceDigest } from "./source-digest.ts";
 
 const ID_CHARS = 16;
 

@@ -1,5 +1,5 @@
-import type { JsonValue, Position } from "../base/index.js";
-import type { ApplyResult, Entry } from "../replication/ports/index.js";
+import type { JsonValue, Position } from "../base/index.ts";
+import type { ApplyResult, Entry } from "../replication/ports/index.ts";
 
 /** The feed retains at least its last batch, and older entries within both of these limits. */
 const RETAINED_ENTRIES_MAX = 10_000;

@@ -1,6 +1,6 @@
-import { decodeEnvelope } from "../replication/command-envelope.js";
-import { decodeLevel } from "../replication/ports/format-level.js";
-import type { Entry } from "../replication/ports/index.js";
+import { decodeEnvelope } from "../replication/command-envelope.ts";
+import { decodeLevel } from "../replication/ports/format-level.ts";
+import type { Entry } from "../replication/ports/index.ts";
 
 /** The command of a log entry, as it was passed to `Replicator.apply`. */
 export interface DecodedEntry {

@@ -1,4 +1,4 @@
-import type { LogIndex } from "../base/index.js";
+import type { LogIndex } from "../base/index.ts";
 import {
   ATTEMPTS_LEVEL,
   firstRoundId,
@@ -6,11 +6,11 @@ import {
   idCreatedMs,
   keyCreatedMs,
   roundId,
-} from "../replication/attempt.js";
-import type { Envelope, Refusal } from "../replication/command-envelope.js";
-import type { ApplyResult } from "../replication/ports/index.js";
-import { EXPIRY_GRACE_MS, KEY_REUSED } from "./idempotency-cache.js";
-import type { RequestArchive } from "./request-archive.js";
+} from "../replication/attempt.ts";
+import type { Envelope, Refusal } from "../replication/command-envelope.ts";
+import type { ApplyResult } from "../replication/ports/index.ts";
+import { EXPIRY_GRACE_MS, KEY_REUSED } from "./idempotency-cache.ts";
+import type { RequestArchive } from "./request-archive.ts";
 
 type Request = Pick<Envelope, "requestId" | "timestampMs" | "attempt">;
 

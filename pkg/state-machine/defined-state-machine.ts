@@ -1,48 +1,48 @@
-import { type Awaitable, type LogIndex, type Position, toLogIndex } from "../base/index.js";
-import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.js";
-import { problemIf } from "../replication/catalogue.js";
-import { ReplicationError } from "../replication/errors.js";
-import { warnOnce } from "../replication/options/checker.js";
-import type { OutcomeLog } from "../replication/outcomes/outcome-log.js";
+import { type Awaitable, type LogIndex, type Position, toLogIndex } from "../base/index.ts";
+import { ABORT_LEVEL, toAbortable } from "../replication/abort/abort-entry.ts";
+import { problemIf } from "../replication/catalogue.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { warnOnce } from "../replication/options/checker.ts";
+import type { OutcomeLog } from "../replication/outcomes/outcome-log.ts";
 import type {
   ApplyResult,
   Digest,
   Entry,
   SnapshotReader,
   StateMachine,
-} from "../replication/ports/index.js";
+} from "../replication/ports/index.ts";
 import {
   type ReplayRange,
   type ReplayResult,
   StateMachineError,
-} from "../replication/ports/state-machine.js";
-import type { HealthProblem } from "../replication/problem.js";
-import type { Cancel, RuntimeDeps } from "../runtime/index.js";
-import type { AnyDefinition } from "./application-state.js";
-import { ApplyBarrier } from "./capture/apply-barrier.js";
-import { hasMoreValues } from "./capture/inspect.js";
-import { runAtOnce, runInSteps } from "./capture/steps.js";
-import { CheckReplay } from "./check-replay.js";
-import { CommandFeed } from "./command-feed.js";
-import { decodeLoggedCommand } from "./decode-entry.js";
-import { EXPECTED_ERRORS_HINT, Quarantine } from "./exceptions/quarantine.js";
-import { Rebuild, sharedObjectError } from "./exceptions/rebuild.js";
-import { Trials } from "./exceptions/trials.js";
-import { InitialFields } from "./initial-fields.js";
-import { hashIfPossible, InitialState } from "./initial-state.js";
-import { MACHINE_LIMITS } from "./limits.js";
-import { type MachineImage, MachineState } from "./machine-state.js";
-import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.js";
+} from "../replication/ports/state-machine.ts";
+import type { HealthProblem } from "../replication/problem.ts";
+import type { Cancel, RuntimeDeps } from "../runtime/index.ts";
+import type { AnyDefinition } from "./application-state.ts";
+import { ApplyBarrier } from "./capture/apply-barrier.ts";
+import { hasMoreValues } from "./capture/inspect.ts";
+import { runAtOnce, runInSteps } from "./capture/steps.ts";
+import { CheckReplay } from "./check-replay.ts";
+import { CommandFeed } from "./command-feed.ts";
+import { decodeLoggedCommand } from "./decode-entry.ts";
+import { EXPECTED_ERRORS_HINT, Quarantine } from "./exceptions/quarantine.ts";
+import { Rebuild, sharedObjectError } from "./exceptions/rebuild.ts";
+import { Trials } from "./exceptions/trials.ts";
+import { InitialFields } from "./initial-fields.ts";
+import { hashIfPossible, InitialState } from "./initial-state.ts";
+import { MACHINE_LIMITS } from "./limits.ts";
+import { type MachineImage, MachineState } from "./machine-state.ts";
+import { decodeImage, encodeImage, toStream, totalBytes } from "./snapshot-codec.ts";
 import {
   isSnapshotDue,
   isSnapshotTurn,
   type MemberRank,
   type SnapshotSettings,
   turnIntervalMs,
-} from "./snapshot-schedule.js";
-import type { SnapshotStore } from "./snapshot-store.js";
-import { AsyncCommandError, CommandException, isExhaustion } from "./user-error.js";
-import type { VersionedFormat } from "./versions.js";
+} from "./snapshot-schedule.ts";
+import type { SnapshotStore } from "./snapshot-store.ts";
+import { AsyncCommandError, CommandException, isExhaustion } from "./user-error.ts";
+import type { VersionedFormat } from "./versions.ts";
 
 export interface DefinedStateMachineDeps extends RuntimeDeps {
   readonly store: SnapshotStore;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type ApplyContext, defineStateMachine, reject, withChecks } from "./definition.js";
+import { type ApplyContext, defineStateMachine, reject, withChecks } from "./definition.ts";
 
 const context: ApplyContext = {
   index: 1,

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { IdempotencyCache } from "./idempotency-cache.js";
+import { IdempotencyCache } from "./idempotency-cache.ts";
 
 /** A cache over a log that starts at index 1 and records each entry's request id. */
 function open(window: number, seed?: number) {

@@ -1,7 +1,7 @@
-import { invariant } from "../base/index.js";
-import type { Refusal } from "../replication/command-envelope.js";
-import { STORED_KEY_REUSED_MESSAGE } from "../replication/errors.js";
-import { isUuidV7Before } from "../runtime/uuid.js";
+import { invariant } from "../base/index.ts";
+import type { Refusal } from "../replication/command-envelope.ts";
+import { STORED_KEY_REUSED_MESSAGE } from "../replication/errors.ts";
+import { isUuidV7Before } from "../runtime/uuid.ts";
 
 /** The error result for a request whose id was already used by a different request. */
 export const KEY_REUSED: Refusal = {

@@ -7,9 +7,9 @@
  * Invariant: the log is truncated only up to a snapshot that is on disk and has been restored and
  * compared with the state.
  */
-export { CheckedStateMachine } from "./checked-state-machine.js";
-export { type DecodedEntry, decodeEntry } from "./decode-entry.js";
-export { DefinedStateMachine } from "./defined-state-machine.js";
+export { CheckedStateMachine } from "./checked-state-machine.ts";
+export { type DecodedEntry, decodeEntry } from "./decode-entry.ts";
+export { DefinedStateMachine } from "./defined-state-machine.ts";
 export {
   type ApplyContext,
   type CommandContext,
@@ -23,7 +23,7 @@ export {
   reject,
   type StateMachineDefinition,
   withChecks,
-} from "./definition.js";
+} from "./definition.ts";
 export {
   type ApplicationHandle,
   type ApplicationNode,
@@ -34,6 +34,6 @@ export {
   type LeaderContext,
   type ReplicatedStateMachine,
   StateMachineNode,
-} from "./replicated-state-machine.js";
-export { SnapshotStore } from "./snapshot-store.js";
-export type { WatchEvent, WatchOptions } from "./watchers.js";
+} from "./replicated-state-machine.ts";
+export { SnapshotStore } from "./snapshot-store.ts";
+export type { WatchEvent, WatchOptions } from "./watchers.ts";

@@ -1,8 +1,8 @@
-import type { Logger } from "../runtime/index.js";
-import type { AnyDefinition } from "./application-state.js";
-import { atVersion, FIRST_VERSION } from "./at-version.js";
-import { type Fields, isObject, kindOf } from "./capture/containers.js";
-import type { MachineState } from "./machine-state.js";
+import type { Logger } from "../runtime/index.ts";
+import type { AnyDefinition } from "./application-state.ts";
+import { atVersion, FIRST_VERSION } from "./at-version.ts";
+import { type Fields, isObject, kindOf } from "./capture/containers.ts";
+import type { MachineState } from "./machine-state.ts";
 
 type Path = readonly string[];
 

@@ -1,8 +1,8 @@
-import { type AnyDefinition, ApplicationState } from "./application-state.js";
-import { atVersion, FIRST_VERSION } from "./at-version.js";
-import { classOf, reachableFrom } from "./capture/containers.js";
-import { runAtOnce } from "./capture/steps.js";
-import { contractError } from "./user-error.js";
+import { type AnyDefinition, ApplicationState } from "./application-state.ts";
+import { atVersion, FIRST_VERSION } from "./at-version.ts";
+import { classOf, reachableFrom } from "./capture/containers.ts";
+import { runAtOnce } from "./capture/steps.ts";
+import { contractError } from "./user-error.ts";
 
 /**
  * SM-30: creates the state before the first entry, at a start without a snapshot and for each

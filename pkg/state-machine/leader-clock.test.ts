@@ -1,9 +1,9 @@
 import { expect, it, vi } from "vitest";
-import { Entries } from "../../test/contract/entries.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.js";
-import { silentLogger as logger, noMetrics } from "../runtime/index.js";
-import { openSegmentedLog } from "../wal/index.js";
-import { LeaderClock } from "./leader-clock.js";
+import { Entries } from "../../test/contract/entries.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../../test/support/index.ts";
+import { silentLogger as logger, noMetrics } from "../runtime/index.ts";
+import { openSegmentedLog } from "../wal/index.ts";
+import { LeaderClock } from "./leader-clock.ts";
 
 it.each([
   [0, 10],

@@ -1,10 +1,10 @@
-import type { Awaitable, JsonValue, LogIndex } from "../base/index.js";
-import { replaceTimestamps } from "../replication/command-envelope.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { GatedWrite, GateHost, WriteGate } from "../replication/mode/write-gate.js";
-import { toTimestamp } from "../replication/payload.js";
-import type { Clock, Logger } from "../runtime/index.js";
-import { decodeLoggedCommand } from "./decode-entry.js";
+import type { Awaitable, JsonValue, LogIndex } from "../base/index.ts";
+import { replaceTimestamps } from "../replication/command-envelope.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { GatedWrite, GateHost, WriteGate } from "../replication/mode/write-gate.ts";
+import { toTimestamp } from "../replication/payload.ts";
+import type { Clock, Logger } from "../runtime/index.ts";
+import { decodeLoggedCommand } from "./decode-entry.ts";
 
 export interface LeaderClockDeps {
   readonly clock: Clock;

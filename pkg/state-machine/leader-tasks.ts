@@ -1,7 +1,7 @@
-import { isError } from "../base/built-ins.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { Replicator, ReplicatorEvent } from "../replication/replicator.js";
-import { type Cancel, delay, type Logger, type Timers } from "../runtime/index.js";
+import { isError } from "../base/built-ins.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { Replicator, ReplicatorEvent } from "../replication/replicator.ts";
+import { type Cancel, delay, type Logger, type Timers } from "../runtime/index.ts";
 
 /** One period in which this node leads. */
 export interface Leadership {

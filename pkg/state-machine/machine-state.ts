@@ -1,37 +1,37 @@
 import { deserialize, serialize } from "node:v8";
 import { crc32 } from "node:zlib";
-import { type LogIndex, NO_POSITION, type Position } from "../base/index.js";
-import { ABORT_LEVEL, ABORTED_COMMAND, decodeAbort } from "../replication/abort/abort-entry.js";
-import { type ErrorCode, ReplicationError } from "../replication/errors.js";
-import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports/format-level.js";
-import type { ApplyResult, Digest, Entry } from "../replication/ports/index.js";
-import { StateMachineError } from "../replication/ports/state-machine.js";
-import { VERIFY_LIMITS } from "../replication/verification/core/limits.js";
-import { encodeAborted } from "./application-error.js";
-import { type AnyDefinition, ApplicationState } from "./application-state.js";
-import { atVersion, FIRST_VERSION } from "./at-version.js";
-import type { Steps } from "./capture/steps.js";
-import { malformedCommand, resultUnavailable } from "./check-results.js";
-import { type DecodedEntry, decodeEntry } from "./decode-entry.js";
-import { Deduplicator, type RetryRules, settle } from "./deduplicate.js";
-import { type CommandContext, reject } from "./definition.js";
-import type { InitialState } from "./initial-state.js";
-import { MACHINE_LIMITS } from "./limits.js";
-import { RequestArchive } from "./request-archive.js";
+import { type LogIndex, NO_POSITION, type Position } from "../base/index.ts";
+import { ABORT_LEVEL, ABORTED_COMMAND, decodeAbort } from "../replication/abort/abort-entry.ts";
+import { type ErrorCode, ReplicationError } from "../replication/errors.ts";
+import { FIRST_FORMAT, LEVEL_NEWEST, VERSIONS_LEVEL } from "../replication/ports/format-level.ts";
+import type { ApplyResult, Digest, Entry } from "../replication/ports/index.ts";
+import { StateMachineError } from "../replication/ports/state-machine.ts";
+import { VERIFY_LIMITS } from "../replication/verification/core/limits.ts";
+import { encodeAborted } from "./application-error.ts";
+import { type AnyDefinition, ApplicationState } from "./application-state.ts";
+import { atVersion, FIRST_VERSION } from "./at-version.ts";
+import type { Steps } from "./capture/steps.ts";
+import { malformedCommand, resultUnavailable } from "./check-results.ts";
+import { type DecodedEntry, decodeEntry } from "./decode-entry.ts";
+import { Deduplicator, type RetryRules, settle } from "./deduplicate.ts";
+import { type CommandContext, reject } from "./definition.ts";
+import type { InitialState } from "./initial-state.ts";
+import { MACHINE_LIMITS } from "./limits.ts";
+import { RequestArchive } from "./request-archive.ts";
 import {
   type CachedRequest,
   type Outcome,
   OutcomeKind,
   RequestCache,
   type RequestCacheImage,
-} from "./request-cache.js";
-import { hashString, mix } from "./state-hash.js";
+} from "./request-cache.ts";
+import { hashString, mix } from "./state-hash.ts";
 import {
   checkSupported,
   readLevelEntry,
   unknownOpMessage,
   type VersionedFormat,
-} from "./versions.js";
+} from "./versions.ts";
 
 /** The command type used by `defineStateMachine`. Its data is the command as JSON. */
 export const JSON_COMMAND = 128;

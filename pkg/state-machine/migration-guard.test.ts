@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { migrate } from "./at-version.js";
+import { migrate } from "./at-version.ts";
 
 const initial = () => ({
   users: [{ name: "ada", tags: ["b", "a"] }],

@@ -1,5 +1,5 @@
-import { childrenOf, reachableFrom } from "./capture/containers.js";
-import { hashState } from "./state-hash.js";
+import { childrenOf, reachableFrom } from "./capture/containers.ts";
+import { hashState } from "./state-hash.ts";
 
 /**
  * SM-15: tells a new state from the value that an arrow function returns by accident. Call it before

@@ -1,12 +1,12 @@
-import { isError } from "../base/built-ins.js";
-import type { AnyReplicator } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { Health } from "../replication/health-types.js";
-import { WAIT_OPTIONS } from "../replication/options/call-options.js";
-import type { OptionChecker } from "../replication/options/checker.js";
-import type { WriteOptions } from "../replication/replicator.js";
-import { delay } from "../runtime/index.js";
-import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.js";
+import { isError } from "../base/built-ins.ts";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { Health } from "../replication/health-types.ts";
+import { WAIT_OPTIONS } from "../replication/options/call-options.ts";
+import type { OptionChecker } from "../replication/options/checker.ts";
+import type { WriteOptions } from "../replication/replicator.ts";
+import { delay } from "../runtime/index.ts";
+import { type Leadership, LeaderTasks, type LeaderTasksDeps } from "./leader-tasks.ts";
 
 export interface ReadyOptions {
   /** In milliseconds. By default there is no timeout. */

@@ -1,6 +1,6 @@
-import { allocateBytes } from "../base/bytes.js";
-import type { LogIndex, Term } from "../base/index.js";
-import type { Entry, EntryKind } from "../replication/ports/index.js";
+import { allocateBytes } from "../base/bytes.ts";
+import type { LogIndex, Term } from "../base/index.ts";
+import type { Entry, EntryKind } from "../replication/ports/index.ts";
 
 /** Consecutive entries with all payloads in one buffer, which is transferred between threads. */
 export interface PackedEntries {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { toLogIndex } from "../base/index.js";
-import type { ApplyResult } from "../replication/ports/index.js";
-import { packResults, unpackResults } from "./packed-results.js";
+import { toLogIndex } from "../base/index.ts";
+import type { ApplyResult } from "../replication/ports/index.ts";
+import { packResults, unpackResults } from "./packed-results.ts";
 
 it.each([1, 2])("restores every kind of result and value, %i indexes apart", (step) => {
   const failure = { replayed: false, ok: false, code: "INVALID", message: "no" };

@@ -1,5 +1,5 @@
-import type { JsonValue, LogIndex } from "../base/index.js";
-import type { ApplyResult } from "../replication/ports/index.js";
+import type { JsonValue, LogIndex } from "../base/index.ts";
+import type { ApplyResult } from "../replication/ports/index.ts";
 
 /** The first log index, and the values of consecutive successful first executions. */
 type Run = [LogIndex, ...JsonValue[]];

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
-import { override } from "../../test/simulation/accidents/override.js";
-import { seededRandom } from "../../test/support/index.js";
-import { SEGMENT_IDS_MAX } from "./archive-segment.js";
-import { ARCHIVE_LIMITS, RequestArchive } from "./request-archive.js";
+import { override } from "../../test/simulation/accidents/override.ts";
+import { seededRandom } from "../../test/support/index.ts";
+import { SEGMENT_IDS_MAX } from "./archive-segment.ts";
+import { ARCHIVE_LIMITS, RequestArchive } from "./request-archive.ts";
 
 const HOUR_MS = 3_600_000;
 

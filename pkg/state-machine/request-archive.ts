@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
-import { StateMachineError } from "../replication/ports/state-machine.js";
-import { ArchiveSegment, type IdDigest, SEGMENT_IDS_MAX } from "./archive-segment.js";
+import { StateMachineError } from "../replication/ports/state-machine.ts";
+import { ArchiveSegment, type IdDigest, SEGMENT_IDS_MAX } from "./archive-segment.ts";
 
 const HOUR_MS = 3_600_000;
 

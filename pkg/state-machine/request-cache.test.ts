@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { MACHINE_LIMITS } from "./limits.js";
-import { OutcomeKind, RequestCache } from "./request-cache.js";
+import { MACHINE_LIMITS } from "./limits.ts";
+import { OutcomeKind, RequestCache } from "./request-cache.ts";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
 

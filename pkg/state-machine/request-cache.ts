@@ -1,5 +1,5 @@
-import { IdempotencyCache } from "./idempotency-cache.js";
-import { MACHINE_LIMITS } from "./limits.js";
+import { IdempotencyCache } from "./idempotency-cache.ts";
+import { MACHINE_LIMITS } from "./limits.ts";
 
 const WINDOW = MACHINE_LIMITS.rememberedRequestsMax;
 /** The buffers of a whole window take 10 MB, which a short log, as in a test, does not need. */

@@ -1,8 +1,8 @@
-import type { AnyReplicator } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { FormatInfo } from "../replication/ports/index.js";
-import type { RuntimeDeps } from "../runtime/index.js";
-import { settleVersion, unknownOpMessage, type VersionedFormat } from "./versions.js";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { FormatInfo } from "../replication/ports/index.ts";
+import type { RuntimeDeps } from "../runtime/index.ts";
+import { settleVersion, unknownOpMessage, type VersionedFormat } from "./versions.ts";
 
 export interface RolloutGuardDeps extends RuntimeDeps {
   readonly replicator: AnyReplicator;

@@ -1,5 +1,5 @@
-import { ReplicationError } from "../replication/errors.js";
-import type { Timers } from "../runtime/index.js";
+import { ReplicationError } from "../replication/errors.ts";
+import type { Timers } from "../runtime/index.ts";
 
 /** A step that needs a leader. Concurrent calls share one run, which has the default timeout. */
 interface SharedStep {

@@ -1,6 +1,6 @@
-import { StateMachineError } from "../replication/ports/index.js";
-import { decodeSnapshot, encodeSnapshot } from "../replication/snapshot/container.js";
-import { type MachineImage, splitImage } from "./machine-state.js";
+import { StateMachineError } from "../replication/ports/index.ts";
+import { decodeSnapshot, encodeSnapshot } from "../replication/snapshot/container.ts";
+import { type MachineImage, splitImage } from "./machine-state.ts";
 
 /** The format identifier that a snapshot's manifest records for the snapshot's body. */
 const BODY_FORMAT = "state-machine-1";

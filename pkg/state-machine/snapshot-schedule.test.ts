@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { isSnapshotDue, isSnapshotTurn, turnIntervalMs } from "./snapshot-schedule.js";
+import { isSnapshotDue, isSnapshotTurn, turnIntervalMs } from "./snapshot-schedule.ts";
 
 const MB = 1_000_000;
 const SETTINGS = { snapshotIntervalMs: 1e6, snapshotThresholdEntries: 10, snapshotsRetained: 2 };

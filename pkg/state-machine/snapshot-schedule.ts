@@ -1,4 +1,4 @@
-import { MACHINE_LIMITS } from "./limits.js";
+import { MACHINE_LIMITS } from "./limits.ts";
 
 export interface SnapshotSettings {
   readonly snapshotIntervalMs: number;

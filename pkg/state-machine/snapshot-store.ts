@@ -1,10 +1,10 @@
-import { isNoSpace } from "../base/index.js";
-import { requireSpace } from "../replication/ports/disk-space.js";
-import { StateMachineError } from "../replication/ports/index.js";
-import { readChunks } from "../runtime/files.js";
-import type { File, FileSystem, Logger } from "../runtime/index.js";
-import type { MachineImage } from "./machine-state.js";
-import { decodeImage, toStream, totalBytes } from "./snapshot-codec.js";
+import { isNoSpace } from "../base/index.ts";
+import { requireSpace } from "../replication/ports/disk-space.ts";
+import { StateMachineError } from "../replication/ports/index.ts";
+import { readChunks } from "../runtime/files.ts";
+import type { File, FileSystem, Logger } from "../runtime/index.ts";
+import type { MachineImage } from "./machine-state.ts";
+import { decodeImage, toStream, totalBytes } from "./snapshot-codec.ts";
 
 /**
  * A snapshot's file name: a sequence number, then the log index. The index alone does not order the

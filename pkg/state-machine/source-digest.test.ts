@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { digestOf } from "./source-digest.js";
+import { digestOf } from "./source-digest.ts";
 
 const FILES = {
   "package.json": JSON.stringify({ imports: { "#limits/*": "./limits/*.mjs" } }),

@@ -10,7 +10,7 @@ import { readFileSync, statSync } from "node:fs";
 import { createRequire, isBuiltin } from "node:module";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { filesOf } from "./module-files.js";
+import { filesOf } from "./module-files.ts";
 
 export interface SourceDigest {
   readonly hash: string;

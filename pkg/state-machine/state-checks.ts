@@ -1,11 +1,11 @@
 import { types } from "node:util";
-import { classOf, isObject, reachableFrom } from "./capture/containers.js";
-import { inspect } from "./capture/inspect.js";
-import { copyAsDecoded } from "./capture/state-codec.js";
-import { runAtOnce } from "./capture/steps.js";
-import type { Rejection } from "./definition.js";
-import { hashState } from "./state-hash.js";
-import { contractError } from "./user-error.js";
+import { classOf, isObject, reachableFrom } from "./capture/containers.ts";
+import { inspect } from "./capture/inspect.ts";
+import { copyAsDecoded } from "./capture/state-codec.ts";
+import { runAtOnce } from "./capture/steps.ts";
+import type { Rejection } from "./definition.ts";
+import { hashState } from "./state-hash.ts";
+import { contractError } from "./user-error.ts";
 
 const DATE_SETTERS = Object.getOwnPropertyNames(Date.prototype).filter((name) =>
   name.startsWith("set"),

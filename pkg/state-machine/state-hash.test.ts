@@ -1,7 +1,7 @@
 import { isDeepStrictEqual } from "node:util";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { hashState } from "./state-hash.js";
+import { hashState } from "./state-hash.ts";
 
 const hash = (value: unknown) => hashState(value).hash;
 const anything = fc.anything({

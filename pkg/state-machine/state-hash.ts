@@ -1,8 +1,8 @@
 import { types } from "node:util";
 import { crc32 } from "node:zlib";
-import { type Fields, isObject } from "./capture/containers.js";
-import { runAtOnce, type Steps } from "./capture/steps.js";
-import { isPlainObject } from "./json-check.js";
+import { type Fields, isObject } from "./capture/containers.ts";
+import { runAtOnce, type Steps } from "./capture/steps.ts";
+import { isPlainObject } from "./json-check.ts";
 
 /**
  * A 32-bit structural hash of an application's state. It ignores the order of properties, Map

@@ -1,11 +1,11 @@
 import { MessageChannel } from "node:worker_threads";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Entries } from "../../test/contract/entries.js";
-import { NO_POSITION } from "../base/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import { createMemoryStorage, type MemoryStorage } from "../storage/memory/memory-storage.js";
-import { packEntries, unpackEntries } from "./packed-entries.js";
-import { connectStateMachine, serveStateMachine } from "./state-machine-port.js";
+import { Entries } from "../../test/contract/entries.ts";
+import { NO_POSITION } from "../base/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import { createMemoryStorage, type MemoryStorage } from "../storage/memory/memory-storage.ts";
+import { packEntries, unpackEntries } from "./packed-entries.ts";
+import { connectStateMachine, serveStateMachine } from "./state-machine-port.ts";
 
 let storage: MemoryStorage;
 let remote: StateMachine;

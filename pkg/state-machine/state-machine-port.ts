@@ -1,8 +1,8 @@
 import type { MessagePort } from "node:worker_threads";
-import { BoundedQueue, invariant, type Position, type RegionId } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import type { WaitingCalls } from "../replication/mode/tickets.js";
-import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.js";
+import { BoundedQueue, invariant, type Position, type RegionId } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import type { WaitingCalls } from "../replication/mode/tickets.ts";
+import { callMethod, forwardMethods } from "../replication/ports/forwarding-state-machine.ts";
 import {
   type ApplyResult,
   type ChangeLimits,
@@ -16,10 +16,10 @@ import {
   type RegionQuery,
   type StateMachine,
   StateMachineError,
-} from "../replication/ports/index.js";
-import type { StateMachineMethod } from "../replication/ports/state-machine.js";
-import { systemClock } from "../runtime/node/time.js";
-import { openRemoteSnapshot, snapshotHandlers } from "../threads/remote-snapshots.js";
+} from "../replication/ports/index.ts";
+import type { StateMachineMethod } from "../replication/ports/state-machine.ts";
+import { systemClock } from "../runtime/node/time.ts";
+import { openRemoteSnapshot, snapshotHandlers } from "../threads/remote-snapshots.ts";
 import {
   type CallPort,
   connectCalls,
@@ -27,9 +27,9 @@ import {
   ReplyWithFollowUp,
   sendProgress,
   serveCalls,
-} from "../threads/thread-calls.js";
-import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.js";
-import { packResults, unpackResults } from "./packed-results.js";
+} from "../threads/thread-calls.ts";
+import { type PackedEntries, packEntries, unpackEntries } from "./packed-entries.ts";
+import { packResults, unpackResults } from "./packed-results.ts";
 
 /**
  * Maximum batches of log entries in flight to the writer thread. With two, the next batch is queued

@@ -1,6 +1,6 @@
 import { inspect } from "node:util";
-import { isPromise } from "../base/built-ins.js";
-import { type ApplicationError, ReplicationError } from "../replication/errors.js";
+import { isPromise } from "../base/built-ins.ts";
+import { type ApplicationError, ReplicationError } from "../replication/errors.ts";
 
 const HINT = "fix the state machine and restart the node; the log holds every acknowledged write";
 

@@ -1,9 +1,9 @@
-import { isError } from "../base/built-ins.js";
-import { type Awaitable, andThen, isPromiseLike } from "../base/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import { encodeRejection, withDeclaredClass } from "./application-error.js";
-import type { AnyDefinition } from "./application-state.js";
-import { type ErrorClass, rejectionOf, type SchemaResult } from "./definition.js";
+import { isError } from "../base/built-ins.ts";
+import { type Awaitable, andThen, isPromiseLike } from "../base/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { encodeRejection, withDeclaredClass } from "./application-error.ts";
+import type { AnyDefinition } from "./application-state.ts";
+import { type ErrorClass, rejectionOf, type SchemaResult } from "./definition.ts";
 
 const ISSUES_SHOWN = 5;
 const AMBIGUOUS =

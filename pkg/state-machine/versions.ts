@@ -1,13 +1,13 @@
-import type { AnyReplicator } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
 import {
   decodeLevel,
   type Entry,
   type FormatInfo,
   RAISE_VERSION_ACTION,
-} from "../replication/ports/index.js";
-import type { ApplyOptions } from "../replication/replicator.js";
-import { type Clock, delay, type Timers } from "../runtime/index.js";
+} from "../replication/ports/index.ts";
+import type { ApplyOptions } from "../replication/replicator.ts";
+import { type Clock, delay, type Timers } from "../runtime/index.ts";
 
 const RETRY_MS = 50;
 const FINAL_CODES = ["CLOSED", "SHUTTING_DOWN", "STORAGE_FAILED", "INVALID"];

@@ -1,16 +1,16 @@
-import type { JsonValue, Position } from "../base/index.js";
-import { IdleStreams } from "../replication/client/idle-streams.js";
-import type { AnyReplicator } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import { READ_RULES } from "../replication/options/call-options.js";
-import { OptionChecker } from "../replication/options/checker.js";
-import { FUNCTION } from "../replication/options/rules.js";
-import type { Entry } from "../replication/ports/entry.js";
-import { decodeLevel } from "../replication/ports/format-level.js";
-import type { AnyBookmark, Replicator } from "../replication/replicator.js";
-import type { Logger, Timers } from "../runtime/index.js";
-import type { CommandFeed } from "./command-feed.js";
-import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.js";
+import type { JsonValue, Position } from "../base/index.ts";
+import { IdleStreams } from "../replication/client/idle-streams.ts";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { READ_RULES } from "../replication/options/call-options.ts";
+import { OptionChecker } from "../replication/options/checker.ts";
+import { FUNCTION } from "../replication/options/rules.ts";
+import type { Entry } from "../replication/ports/entry.ts";
+import { decodeLevel } from "../replication/ports/format-level.ts";
+import type { AnyBookmark, Replicator } from "../replication/replicator.ts";
+import type { Logger, Timers } from "../runtime/index.ts";
+import type { CommandFeed } from "./command-feed.ts";
+import { type DecodedEntry, decodeLoggedCommand } from "./decode-entry.ts";
 
 /** A place in the log. Receipts and watch events have these fields. */
 interface Cursor {

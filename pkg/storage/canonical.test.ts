@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { canonicalText, valueKeyOfText } from "./canonical.js";
-import { DateValue, Float, storedText, type Value } from "./values/index.js";
+import { canonicalText, valueKeyOfText } from "./canonical.ts";
+import { DateValue, Float, storedText, type Value } from "./values/index.ts";
 
 const key = (value: Value) => valueKeyOfText(storedText(value));
 

@@ -1,8 +1,8 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import type { JsonValue } from "../base/index.js";
-import { STORAGE_LIMITS } from "./limits.js";
-import { normalizeNumbers } from "./values/stored.js";
+import type { JsonValue } from "../base/index.ts";
+import { STORAGE_LIMITS } from "./limits.ts";
+import { normalizeNumbers } from "./values/stored.ts";
 
 /** Serializes to JSON with object keys sorted, so that equal values produce identical strings. */
 export function canonicalText(value: JsonValue): string {

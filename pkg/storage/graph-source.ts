@@ -1,5 +1,5 @@
-import type { SchemaDefinition } from "./index/schema-definition.js";
-import type { KeyedGraph, RangeEntry, RangeSeek, SourceEdge, SourceNode } from "./keyed-graph.js";
+import type { SchemaDefinition } from "./index/schema-definition.ts";
+import type { KeyedGraph, RangeEntry, RangeSeek, SourceEdge, SourceNode } from "./keyed-graph.ts";
 
 export type { RangeEntry, RangeSeek, SourceEdge, SourceNode };
 

@@ -13,13 +13,13 @@
  * - Every record has a hash. Reads verify it, and replicas compare the sums (integrity/).
  */
 
-export type { User } from "../base/user-roles.js";
-export { LEVEL_NEWEST } from "./apply/format-level.js";
-export type { CachedRequest } from "./apply/state-engine.js";
-export { encodeRegionOperation } from "./crdt/codec/region-commands.js";
-export type { Choice } from "./crdt/conflicts/resolve-conflict.js";
-export { keysOfCommand } from "./graph/command-keys.js";
-export { encodeOperations } from "./graph/commands.js";
+export type { User } from "../base/user-roles.ts";
+export { LEVEL_NEWEST } from "./apply/format-level.ts";
+export type { CachedRequest } from "./apply/state-engine.ts";
+export { encodeRegionOperation } from "./crdt/codec/region-commands.ts";
+export type { Choice } from "./crdt/conflicts/resolve-conflict.ts";
+export { keysOfCommand } from "./graph/command-keys.ts";
+export { encodeOperations } from "./graph/commands.ts";
 export type {
   Change,
   EdgeQuery,
@@ -36,11 +36,11 @@ export type {
   Properties,
   PropertyRange,
   PropertyValue,
-} from "./graph/graph.js";
-export { OPERATION_FIELDS } from "./graph/operation-fields.js";
-export type { WriteIntent } from "./graph/write-intent.js";
-export type { GraphSource, QuerySource, SourceEdge, SourceNode } from "./graph-source.js";
-export { DEFINITION_TYPES, INDEX_TYPES, type SchemaDefinition } from "./index/schema-definition.js";
+} from "./graph/graph.ts";
+export { OPERATION_FIELDS } from "./graph/operation-fields.ts";
+export type { WriteIntent } from "./graph/write-intent.ts";
+export type { GraphSource, QuerySource, SourceEdge, SourceNode } from "./graph-source.ts";
+export { DEFINITION_TYPES, INDEX_TYPES, type SchemaDefinition } from "./index/schema-definition.ts";
 export type {
   ColumnReader,
   EntityTable,
@@ -50,21 +50,21 @@ export type {
   KeyPage,
   Links,
   SearchIndex,
-} from "./keyed-graph.js";
-export { STORAGE_LIMITS } from "./limits.js";
-export { createMemoryStorage, type MemoryStorage } from "./memory/memory-storage.js";
-export type { ObjectOperation } from "./objects/catalogue.js";
-export { encodeObjectOperation } from "./objects/commands.js";
+} from "./keyed-graph.ts";
+export { STORAGE_LIMITS } from "./limits.ts";
+export { createMemoryStorage, type MemoryStorage } from "./memory/memory-storage.ts";
+export type { ObjectOperation } from "./objects/catalogue.ts";
+export { encodeObjectOperation } from "./objects/commands.ts";
 
-export { openObjectCatalogue } from "./objects/open-object-catalogue.js";
+export { openObjectCatalogue } from "./objects/open-object-catalogue.ts";
 
-export { type ConflictReads, openRegionStorage } from "./open-region-storage.js";
-export { openSqliteStorage } from "./open-sqlite-storage.js";
-export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapshots.js";
-export type { SqliteStorage } from "./sqlite/sqlite-storage.js";
-export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.js";
-export { SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.js";
-export type { Storage } from "./storage.js";
-export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.js";
-export type { WriterWorkerData } from "./threads/worker-messages.js";
-export { encodeUserCommand, type UserOperation } from "./users/user-command.js";
+export { type ConflictReads, openRegionStorage } from "./open-region-storage.ts";
+export { openSqliteStorage } from "./open-sqlite-storage.ts";
+export { type GraphSnapshot, GraphSnapshots } from "./sqlite/graph/graph-snapshots.ts";
+export type { SqliteStorage } from "./sqlite/sqlite-storage.ts";
+export type { RowOverlay, UncommittedRow, UncommittedSteps } from "./sqlite/tables/row-overlay.ts";
+export { SqlReader, type SqlRows } from "./sqlite/tables/sql-reader.ts";
+export type { Storage } from "./storage.ts";
+export { encodeRows, type RowCommand, type RowStep } from "./tables/row-command.ts";
+export type { WriterWorkerData } from "./threads/worker-messages.ts";
+export { encodeUserCommand, type UserOperation } from "./users/user-command.ts";

@@ -1,11 +1,11 @@
 import { existsSync, statSync } from "node:fs";
-import { NO_POSITION, type Position } from "../base/index.js";
-import { decodeEnvelope } from "../replication/command-envelope.js";
-import { decodeLevel, type Entry } from "../replication/ports/index.js";
-import { REGION_NOTE } from "./crdt/codec/region-record.js";
-import { STORAGE_LIMITS } from "./limits.js";
-import { readStore } from "./sqlite/connection.js";
-import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.js";
+import { NO_POSITION, type Position } from "../base/index.ts";
+import { decodeEnvelope } from "../replication/command-envelope.ts";
+import { decodeLevel, type Entry } from "../replication/ports/index.ts";
+import { REGION_NOTE } from "./crdt/codec/region-record.ts";
+import { STORAGE_LIMITS } from "./limits.ts";
+import { readStore } from "./sqlite/connection.ts";
+import { openProblem, readState, storedClusterId, storedModel } from "./sqlite/schema.ts";
 
 export interface StoreInfo {
   /** The name of the file's `SqliteModel`, such as `graph` or `region`. */

@@ -1,7 +1,7 @@
-import { isDate } from "../base/built-ins.js";
-import { ReplicationError } from "../replication/errors.js";
-import { findNonJson } from "../state-machine/json-check.js";
-import { STORAGE_LIMITS } from "./limits.js";
+import { isDate } from "../base/built-ins.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { findNonJson } from "../state-machine/json-check.ts";
+import { STORAGE_LIMITS } from "./limits.ts";
 
 /**
  * Refuses an operation with a value that JSON would lose, such as a Map or NaN. The state machine

@@ -1,5 +1,5 @@
-import type { Analyzer, PostingsSource } from "./fulltext/index.js";
-import type { Similarity, Value, VectorQuery } from "./values/index.js";
+import type { Analyzer, PostingsSource } from "./fulltext/index.ts";
+import type { Similarity, Value, VectorQuery } from "./values/index.ts";
 
 /**
  * The positive integer that identifies a node or a relationship in one store. Keys differ between

@@ -1,6 +1,6 @@
-import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.js";
-import { EXPIRY_GRACE_MS } from "../state-machine/idempotency-cache.js";
-import { isFeatureEnabled } from "./apply/format-level.js";
+import { COMMAND_DATA_BYTES_MAX } from "../replication/command-envelope.ts";
+import { EXPIRY_GRACE_MS } from "../state-machine/idempotency-cache.ts";
+import { isFeatureEnabled } from "./apply/format-level.ts";
 
 /**
  * Limits on commands and state. They are enforced when a log entry is applied, so they must be

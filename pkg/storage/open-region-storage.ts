@@ -1,29 +1,29 @@
-import type { Awaitable } from "../base/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { RegionLog } from "../replication/ports/index.js";
-import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
-import type { WriterPortSource } from "../state-machine/state-machine-port.js";
-import type { RegionalOptions } from "./crdt/apply/open-session.js";
-import type { RegionalRules } from "./crdt/apply/regional-rules.js";
-import type { Region } from "./crdt/codec/region-record.js";
-import type { Conflict } from "./crdt/conflicts/conflict.js";
-import type { Image, Resolver } from "./crdt/conflicts/conflict-resolver.js";
-import type { ConflictNotifications } from "./crdt/conflicts/notifications.js";
-import type { Choice } from "./crdt/conflicts/resolve-conflict.js";
-import { REGION_RULES, type RegionRules } from "./crdt/merge/rules.js";
-import type { WriterRegionLog } from "./crdt/store/region-log.js";
-import { regionModel } from "./crdt/store/region-model.js";
+import type { Awaitable } from "../base/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { RegionLog } from "../replication/ports/index.ts";
+import { type FileLock, silentLogger, toLogger } from "../runtime/index.ts";
+import type { WriterPortSource } from "../state-machine/state-machine-port.ts";
+import type { RegionalOptions } from "./crdt/apply/open-session.ts";
+import type { RegionalRules } from "./crdt/apply/regional-rules.ts";
+import type { Region } from "./crdt/codec/region-record.ts";
+import type { Conflict } from "./crdt/conflicts/conflict.ts";
+import type { Image, Resolver } from "./crdt/conflicts/conflict-resolver.ts";
+import type { ConflictNotifications } from "./crdt/conflicts/notifications.ts";
+import type { Choice } from "./crdt/conflicts/resolve-conflict.ts";
+import { REGION_RULES, type RegionRules } from "./crdt/merge/rules.ts";
+import type { WriterRegionLog } from "./crdt/store/region-log.ts";
+import { regionModel } from "./crdt/store/region-model.ts";
 import {
   type ConflictPage,
   type EndedConflict,
   RegionFileReader,
-} from "./crdt/store/region-reader.js";
-import { openFile } from "./sqlite/open-file.js";
-import { latestRegionLog } from "./sqlite/region-log.js";
-import { SingleThreadStorage } from "./sqlite/single-storage.js";
-import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
-import { storeSettings } from "./sqlite/store-options.js";
-import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
+} from "./crdt/store/region-reader.ts";
+import { openFile } from "./sqlite/open-file.ts";
+import { latestRegionLog } from "./sqlite/region-log.ts";
+import { SingleThreadStorage } from "./sqlite/single-storage.ts";
+import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.ts";
+import { storeSettings } from "./sqlite/store-options.ts";
+import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.ts";
 
 /** Reads of cross-region write conflicts. They reflect all applied entries. */
 export interface ConflictReads {

@@ -1,12 +1,12 @@
-import { type FileLock, silentLogger, toLogger } from "../runtime/index.js";
-import type { WriterPortSource } from "../state-machine/state-machine-port.js";
-import { graphModel } from "./sqlite/graph/graph-model.js";
-import { SqliteReader } from "./sqlite/graph/sqlite-reader.js";
-import { openFile } from "./sqlite/open-file.js";
-import { SingleThreadStorage } from "./sqlite/single-storage.js";
-import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.js";
-import { storeSettings } from "./sqlite/store-options.js";
-import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.js";
+import { type FileLock, silentLogger, toLogger } from "../runtime/index.ts";
+import type { WriterPortSource } from "../state-machine/state-machine-port.ts";
+import { graphModel } from "./sqlite/graph/graph-model.ts";
+import { SqliteReader } from "./sqlite/graph/sqlite-reader.ts";
+import { openFile } from "./sqlite/open-file.ts";
+import { SingleThreadStorage } from "./sqlite/single-storage.ts";
+import type { SqliteStorage, SqliteStorageOptions } from "./sqlite/sqlite-storage.ts";
+import { storeSettings } from "./sqlite/store-options.ts";
+import { checkStorageThreads, WorkerStorage } from "./threads/worker-storage.ts";
 
 /**
  * Opens or creates a graph storage. It holds `<path>.lock` until it is closed.

@@ -1,6 +1,6 @@
 /** The binary form of a property that is a list of floats, in commands and in a region's changes. */
 
-import type { JsonValue } from "../base/index.js";
+import type { JsonValue } from "../base/index.ts";
 
 /**
  * The number is the bits of each little-endian element. An element without a fraction stands for a

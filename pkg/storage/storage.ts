@@ -1,6 +1,6 @@
-import type { Awaitable, Position } from "../base/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { GraphEdge, GraphReader, OperationResult, Properties } from "./graph/graph.js";
+import type { Awaitable, Position } from "../base/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { GraphEdge, GraphReader, OperationResult, Properties } from "./graph/graph.ts";
 
 /**
  * The graph store: a replicated state machine that also serves reads. The write methods declared

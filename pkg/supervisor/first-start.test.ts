@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { awaitFirstStart } from "./first-start.js";
+import { awaitFirstStart } from "./first-start.ts";
 
 const NEVER = Number.POSITIVE_INFINITY;
 const everyHalfSecond = Array.from({ length: 100 }, (_, at) => 500 * (at + 1));

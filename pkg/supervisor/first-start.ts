@@ -1,5 +1,5 @@
-import { delay, type RuntimeDeps } from "../runtime/index.js";
-import { SUPERVISOR_LIMITS } from "./limits.js";
+import { delay, type RuntimeDeps } from "../runtime/index.ts";
+import { SUPERVISOR_LIMITS } from "./limits.ts";
 
 export interface FirstStartDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   isLeader(): boolean;

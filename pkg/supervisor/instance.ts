@@ -1,4 +1,4 @@
-import type { Exit, Observation, StopSignal } from "./core/state.js";
+import type { Exit, Observation, StopSignal } from "./core/state.ts";
 
 /** One start of the application's command. Of its promises, only that of `settle` may reject. */
 export interface Instance {

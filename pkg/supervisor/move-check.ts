@@ -1,6 +1,6 @@
-import type { MoveRequest } from "../replication/client/planned-move.js";
-import { isReplicating } from "../replication/health/member-readiness.js";
-import type { Health } from "../replication/health-types.js";
+import type { MoveRequest } from "../replication/client/planned-move.ts";
+import { isReplicating } from "../replication/health/member-readiness.ts";
+import type { Health } from "../replication/health-types.ts";
 
 /**
  * Whether the leader should stop its instance for this command. A command that moves nothing, or that

@@ -1,6 +1,6 @@
-import type { Logger } from "../runtime/index.js";
-import { notServing } from "./core/serving.js";
-import type { Progress, SupervisorOptions } from "./core/state.js";
+import type { Logger } from "../runtime/index.ts";
+import { notServing } from "./core/serving.ts";
+import type { Progress, SupervisorOptions } from "./core/state.ts";
 
 /** Logs when one instance begins to serve, and each new reason why it does not. */
 export class ServiceLog {

@@ -1,12 +1,12 @@
 /** What the supervisor adds to its node's health report. */
 
-import { problem } from "../replication/catalogue.js";
-import type { ApplicationStatus } from "../replication/client/application-status.js";
-import type { ClusterApplication } from "../replication/client/cluster-application.js";
-import type { HealthProblem } from "../replication/problem.js";
-import { notServing } from "./core/serving.js";
-import type { Progress, SupervisorOptions, SupervisorState } from "./core/state.js";
-import { isEnding } from "./core/step.js";
+import { problem } from "../replication/catalogue.ts";
+import type { ApplicationStatus } from "../replication/client/application-status.ts";
+import type { ClusterApplication } from "../replication/client/cluster-application.ts";
+import type { HealthProblem } from "../replication/problem.ts";
+import { notServing } from "./core/serving.ts";
+import type { Progress, SupervisorOptions, SupervisorState } from "./core/state.ts";
+import { isEnding } from "./core/step.ts";
 
 export function statusOf(state: SupervisorState, options: SupervisorOptions): ApplicationStatus {
   const { phase, mandate, isStopping, move } = state;

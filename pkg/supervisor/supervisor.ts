@@ -1,6 +1,6 @@
-import { invariant } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import { reportApplication } from "../replication/client/application-status.js";
+import { invariant } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import { reportApplication } from "../replication/client/application-status.ts";
 import {
   type ApplicationReport,
   type ClusterApplication,
@@ -11,23 +11,23 @@ import {
   type SupervisorResponse,
   summarize,
   toMemberApplication,
-} from "../replication/client/cluster-application.js";
-import type { AnyReplicator } from "../replication/client/index.js";
+} from "../replication/client/cluster-application.ts";
+import type { AnyReplicator } from "../replication/client/index.ts";
 import {
   MOVE_POLL_MS,
   MOVE_TOPIC,
   type MoveRequest,
   type MoveResponse,
-} from "../replication/client/planned-move.js";
+} from "../replication/client/planned-move.ts";
 import {
   applicationProblemsOf,
   pathDefectIn,
   reportStateProblems,
-} from "../replication/client/state-problems.js";
-import type { Health } from "../replication/health-types.js";
-import { type Cancel, delay, type RuntimeDeps } from "../runtime/index.js";
-import type { Leadership } from "../state-machine/leader-tasks.js";
-import { SUPERVISOR_RULES } from "./core/rules.js";
+} from "../replication/client/state-problems.ts";
+import type { Health } from "../replication/health-types.ts";
+import { type Cancel, delay, type RuntimeDeps } from "../runtime/index.ts";
+import type { Leadership } from "../state-machine/leader-tasks.ts";
+import { SUPERVISOR_RULES } from "./core/rules.ts";
 import {
   deadlineOf,
   initialState,
@@ -42,14 +42,14 @@ import {
   type SupervisorOptions,
   type SupervisorSettings,
   type SupervisorState,
-} from "./core/state.js";
-import { isEnding, stepSupervisor } from "./core/step.js";
-import { reportOf } from "./core/takeover.js";
-import type { Instance, Launcher } from "./instance.js";
-import { SUPERVISOR_LIMITS } from "./limits.js";
-import { wouldMove } from "./move-check.js";
-import { ServiceLog } from "./service-log.js";
-import { problemsOf, statusOf } from "./status.js";
+} from "./core/state.ts";
+import { isEnding, stepSupervisor } from "./core/step.ts";
+import { reportOf } from "./core/takeover.ts";
+import type { Instance, Launcher } from "./instance.ts";
+import { SUPERVISOR_LIMITS } from "./limits.ts";
+import { wouldMove } from "./move-check.ts";
+import { ServiceLog } from "./service-log.ts";
+import { problemsOf, statusOf } from "./status.ts";
 
 export interface SupervisorDeps extends RuntimeDeps {
   readonly node: {

@@ -18,8 +18,8 @@
  * the engine's method and posts the reply.
  */
 
-export type { Arguments, Method, Result } from "../base/methods.js";
-export type { Lease } from "./lease.js";
-export { POOL_LIMITS, type PoolLimits } from "./limits.js";
-export { WorkerPool } from "./pool.js";
-export { type EngineContext, serveEngines } from "./serve-engines.js";
+export type { Arguments, Method, Result } from "../base/methods.ts";
+export type { Lease } from "./lease.ts";
+export { POOL_LIMITS, type PoolLimits } from "./limits.ts";
+export { WorkerPool } from "./pool.ts";
+export { type EngineContext, serveEngines } from "./serve-engines.ts";

@@ -1,5 +1,5 @@
-import type { Arguments, Method, Result } from "../base/methods.js";
-import type { Caller, PoolThread, Request } from "./pool-thread.js";
+import type { Arguments, Method, Result } from "../base/methods.ts";
+import type { Caller, PoolThread, Request } from "./pool-thread.ts";
 
 /**
  * Access to one engine on one worker, for a statement or a transaction. The first call chooses the

@@ -1,10 +1,10 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { TransientMap } from "../base/index.js";
-import { ReplicationError } from "../replication/index.js";
-import type { RuntimeDeps } from "../runtime/index.js";
-import { WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.js";
-import { startThread } from "../runtime/node/threads.js";
-import type { PoolLimits } from "./limits.js";
+import { TransientMap } from "../base/index.ts";
+import { ReplicationError } from "../replication/index.ts";
+import type { RuntimeDeps } from "../runtime/index.ts";
+import { WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.ts";
+import { startThread } from "../runtime/node/threads.ts";
+import type { PoolLimits } from "./limits.ts";
 import {
   CALL,
   type Call,
@@ -14,8 +14,8 @@ import {
   type Reply,
   type SharedState,
   type WorkerData,
-} from "./protocol.js";
-import { deserializeError } from "./thread-calls.js";
+} from "./protocol.ts";
+import { deserializeError } from "./thread-calls.ts";
 
 /** The lease of a request. */
 export interface Caller {

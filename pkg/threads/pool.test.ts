@@ -4,12 +4,12 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { build } from "esbuild";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { ROOT } from "../../test/harness/nornicd.js";
-import { CONTROL, type TestEngines } from "../../test/harness/pool-engines.js";
-import { until } from "../../test/harness/until.js";
-import { silentLogger } from "../runtime/index.js";
-import { systemClock, systemTimers } from "../runtime/node/index.js";
-import { type Lease, type PoolLimits, WorkerPool } from "./index.js";
+import { ROOT } from "../../test/harness/nornicd.ts";
+import { CONTROL, type TestEngines } from "../../test/harness/pool-engines.ts";
+import { until } from "../../test/harness/until.ts";
+import { silentLogger } from "../runtime/index.ts";
+import { systemClock, systemTimers } from "../runtime/node/index.ts";
+import { type Lease, type PoolLimits, WorkerPool } from "./index.ts";
 
 type TestLease = Lease<TestEngines["first"]>;
 

@@ -1,9 +1,9 @@
-import type { Method } from "../base/methods.js";
-import { ReplicationError } from "../replication/index.js";
-import type { Cancel, RuntimeDeps } from "../runtime/index.js";
-import { type Lease, PoolLease } from "./lease.js";
-import { POOL_LIMITS, type PoolLimits } from "./limits.js";
-import { type PendingCall, PoolThread } from "./pool-thread.js";
+import type { Method } from "../base/methods.ts";
+import { ReplicationError } from "../replication/index.ts";
+import type { Cancel, RuntimeDeps } from "../runtime/index.ts";
+import { type Lease, PoolLease } from "./lease.ts";
+import { POOL_LIMITS, type PoolLimits } from "./limits.ts";
+import { type PendingCall, PoolThread } from "./pool-thread.ts";
 
 export interface WorkerPoolDeps<Settings> extends RuntimeDeps {
   /** Locates the script that calls `serveEngines`. Not called before the first worker starts. */

@@ -1,5 +1,5 @@
 import type { EventEmitter } from "node:events";
-import type { CallPort } from "./thread-calls.js";
+import type { CallPort } from "./thread-calls.ts";
 
 interface Envelope<Message> {
   readonly nornic?: Message;

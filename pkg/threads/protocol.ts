@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
-import type { PoolLimits } from "./limits.js";
-import type { SerializedError } from "./thread-calls.js";
+import type { PoolLimits } from "./limits.ts";
+import type { SerializedError } from "./thread-calls.ts";
 
 /** The id of a call that gets no reply. */
 export const ONE_WAY = 0;

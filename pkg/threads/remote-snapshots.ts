@@ -1,5 +1,5 @@
-import type { SnapshotReader, StateMachine } from "../replication/ports/index.js";
-import type { CallPort, Remote } from "./thread-calls.js";
+import type { SnapshotReader, StateMachine } from "../replication/ports/index.ts";
+import type { CallPort, Remote } from "./thread-calls.ts";
 
 /** The calls that stream snapshots to another thread, one chunk at a time. */
 export type SnapshotCalls = {

@@ -1,6 +1,6 @@
 import { receiveMessageOnPort } from "node:worker_threads";
-import type { Cancel } from "../runtime/index.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
+import type { Cancel } from "../runtime/index.ts";
+import { systemClock, systemTimers } from "../runtime/node/time.ts";
 import {
   CALL,
   type Call,
@@ -9,8 +9,8 @@ import {
   ONE_WAY,
   type Reply,
   type WorkerData,
-} from "./protocol.js";
-import { serializeError } from "./thread-calls.js";
+} from "./protocol.ts";
+import { serializeError } from "./thread-calls.ts";
 
 type Engine = Readonly<Record<string, (...args: readonly unknown[]) => unknown>>;
 

@@ -1,8 +1,8 @@
 import { workerData } from "node:worker_threads";
-import type { Timers } from "../runtime/index.js";
-import { systemTimers } from "../runtime/node/time.js";
-import type { WorkerData } from "./protocol.js";
-import { Scheduler } from "./scheduler.js";
+import type { Timers } from "../runtime/index.ts";
+import { systemTimers } from "../runtime/node/time.ts";
+import type { WorkerData } from "./protocol.ts";
+import { Scheduler } from "./scheduler.ts";
 
 export interface EngineContext<Settings> {
   readonly settings: Settings;

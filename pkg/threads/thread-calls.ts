@@ -1,14 +1,14 @@
 import type { Transferable } from "node:worker_threads";
-import { hasField } from "../base/has-field.js";
-import { messageOf } from "../base/message-of.js";
-import type { Arguments, Method, Result } from "../base/methods.js";
+import { hasField } from "../base/has-field.ts";
+import { messageOf } from "../base/message-of.ts";
+import type { Arguments, Method, Result } from "../base/methods.ts";
 import {
   type ErrorData,
   fromErrorData,
   ReplicationError,
   toErrorData,
-} from "../replication/errors.js";
-import { StateMachineError } from "../replication/ports/index.js";
+} from "../replication/errors.ts";
+import { StateMachineError } from "../replication/ports/index.ts";
 
 interface Call {
   /** Matches the reply to the call; undefined for a one-way call. */

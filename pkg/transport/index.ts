@@ -12,11 +12,11 @@
  * request ends with a response or an error, and all queues are bounded.
  */
 
-export { MessageType } from "./codec/codes.js";
-export { encodeCommand } from "./codec/command.js";
-export { decodeEnvelope, type Envelope, encodeFrame } from "./codec/envelope.js";
-export type { WALBatch } from "./codec/messages.js";
-export { FRAME_BYTES_MAX, FrameParser, writeFrameHeader } from "./frame/frame-parser.js";
-export { certifies } from "./tcp/handshake.js";
-export type { TransportOptions } from "./tcp/options.js";
-export { type ClusterTransport, createTransport } from "./tcp/tcp-transport.js";
+export { MessageType } from "./codec/codes.ts";
+export { encodeCommand } from "./codec/command.ts";
+export { decodeEnvelope, type Envelope, encodeFrame } from "./codec/envelope.ts";
+export type { WALBatch } from "./codec/messages.ts";
+export { FRAME_BYTES_MAX, FrameParser, writeFrameHeader } from "./frame/frame-parser.ts";
+export { certifies } from "./tcp/handshake.ts";
+export type { TransportOptions } from "./tcp/options.ts";
+export { type ClusterTransport, createTransport } from "./tcp/tcp-transport.ts";

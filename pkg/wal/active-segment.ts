@@ -1,9 +1,9 @@
 import { join } from "node:path";
-import { isNoSpace, type Position } from "../base/index.js";
-import type { HardState } from "../replication/ports/index.js";
-import { replaceFile } from "../runtime/files.js";
-import type { File, FileSystem } from "../runtime/index.js";
-import { toLogError } from "./errors.js";
+import { isNoSpace, type Position } from "../base/index.ts";
+import type { HardState } from "../replication/ports/index.ts";
+import { replaceFile } from "../runtime/files.ts";
+import type { File, FileSystem } from "../runtime/index.ts";
+import { toLogError } from "./errors.ts";
 import {
   encodeHardState,
   encodeHeader,
@@ -11,10 +11,10 @@ import {
   HEADER_BYTES,
   RECORD_TYPES,
   segmentName,
-} from "./format.js";
-import type { LogMap } from "./log-map.js";
-import type { Identity, Segment } from "./log-scan.js";
-import { RecordBatch } from "./record-batch.js";
+} from "./format.ts";
+import type { LogMap } from "./log-map.ts";
+import type { Identity, Segment } from "./log-scan.ts";
+import { RecordBatch } from "./record-batch.ts";
 
 /** The segment that receives appends. */
 export interface ActiveSegment {

@@ -1,12 +1,12 @@
 import { join } from "node:path";
-import type { LogIndex, Term } from "../base/index.js";
-import type { Entry } from "../replication/ports/index.js";
-import type { File, FileSystem } from "../runtime/index.js";
-import { entryKind, RECORD_BYTES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
-import type { LogMap } from "./log-map.js";
-import { corruptLogError } from "./log-scan.js";
-import { ScanBuffer, scanRecords } from "./segment-scan.js";
+import type { LogIndex, Term } from "../base/index.ts";
+import type { Entry } from "../replication/ports/index.ts";
+import type { File, FileSystem } from "../runtime/index.ts";
+import { entryKind, RECORD_BYTES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import type { LogMap } from "./log-map.ts";
+import { corruptLogError } from "./log-scan.ts";
+import { ScanBuffer, scanRecords } from "./segment-scan.ts";
 
 /**
  * The entries collected by a read. The first entry is returned even if it exceeds the byte limit,

@@ -1,6 +1,6 @@
-import type { Entry } from "../replication/ports/index.js";
-import type { ReadBatch } from "./entry-reader.js";
-import { LOG_LIMITS } from "./limits.js";
+import type { Entry } from "../replication/ports/index.ts";
+import type { ReadBatch } from "./entry-reader.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 /**
  * A cache of the most recent entries, contiguous up to the last index and bounded in bytes and

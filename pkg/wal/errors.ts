@@ -1,6 +1,6 @@
-import { isNoSpace } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import { LogError } from "../replication/ports/index.js";
+import { isNoSpace } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import { LogError } from "../replication/ports/index.ts";
 
 export function closedError(): LogError {
   return new LogError("LOG_CLOSED", "the log is closed");

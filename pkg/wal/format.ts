@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import { invariant, type NodeId, type Position, toLogIndex, toTerm } from "../base/index.js";
-import type { EntryKind, HardState } from "../replication/ports/index.js";
-import { LOG_LIMITS } from "./limits.js";
+import { invariant, type NodeId, type Position, toLogIndex, toTerm } from "../base/index.ts";
+import type { EntryKind, HardState } from "../replication/ports/index.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 /** Version of the segment format. All integers in it are little-endian. */
 export const FORMAT_VERSION = 1;

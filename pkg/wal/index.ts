@@ -13,7 +13,7 @@
  *   torn tail, which is truncated, from corruption, which is refused.
  */
 
-export { cutLog, firstIndexOf, type LogInfo, verifyLog } from "./inspect.js";
-export { openSegmentedLog } from "./open-log.js";
-export { type LogView, readLog } from "./read-log.js";
-export { SegmentedLog } from "./segmented-log.js";
+export { cutLog, firstIndexOf, type LogInfo, verifyLog } from "./inspect.ts";
+export { openSegmentedLog } from "./open-log.ts";
+export { type LogView, readLog } from "./read-log.ts";
+export { SegmentedLog } from "./segmented-log.ts";

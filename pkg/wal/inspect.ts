@@ -1,12 +1,12 @@
 import { join } from "node:path";
-import type { Position } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import { type HardState, LogError } from "../replication/ports/index.js";
-import type { FileSystem } from "../runtime/index.js";
-import { parseSegmentName, type SegmentHeader } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
-import { type LogScan, listSegments, type Segment, scanLog } from "./log-scan.js";
-import { truncateFile } from "./recover.js";
+import type { Position } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import { type HardState, LogError } from "../replication/ports/index.ts";
+import type { FileSystem } from "../runtime/index.ts";
+import { parseSegmentName, type SegmentHeader } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import { type LogScan, listSegments, type Segment, scanLog } from "./log-scan.ts";
+import { truncateFile } from "./recover.ts";
 
 export interface LogLocation {
   readonly directory: string;

@@ -1,6 +1,6 @@
-import { invariant, type LogIndex, NO_POSITION, type Position, type Term } from "../base/index.js";
-import type { LogOutline } from "../replication/ports/index.js";
-import { LOG_LIMITS } from "./limits.js";
+import { invariant, type LogIndex, NO_POSITION, type Position, type Term } from "../base/index.ts";
+import type { LogOutline } from "../replication/ports/index.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 /** Consecutive entries within one segment, with a sparse index of their offsets. */
 interface Run {

@@ -1,8 +1,8 @@
 import { join } from "node:path";
-import type { LogIndex } from "../base/index.js";
-import { sh } from "../base/shell.js";
-import { type HardState, LogError } from "../replication/ports/index.js";
-import type { File, FileSystem } from "../runtime/index.js";
+import type { LogIndex } from "../base/index.ts";
+import { sh } from "../base/shell.ts";
+import { type HardState, LogError } from "../replication/ports/index.ts";
+import type { File, FileSystem } from "../runtime/index.ts";
 import {
   decodeHardState,
   entryKind,
@@ -13,10 +13,10 @@ import {
   RECORD_TYPES,
   type RecordView,
   type SegmentHeader,
-} from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
-import { LogMap } from "./log-map.js";
-import { findDurabilityProof, readHeader, ScanBuffer, scanRecords } from "./segment-scan.js";
+} from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import { LogMap } from "./log-map.ts";
+import { findDurabilityProof, readHeader, ScanBuffer, scanRecords } from "./segment-scan.ts";
 
 export interface Segment {
   readonly sequence: number;

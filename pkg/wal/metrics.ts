@@ -1,4 +1,4 @@
-import type { Gauge, Histogram, Metrics } from "../runtime/index.js";
+import type { Gauge, Histogram, Metrics } from "../runtime/index.ts";
 
 export interface LogMetrics {
   readonly syncSeconds: Histogram;

@@ -1,12 +1,12 @@
 import { join } from "node:path";
-import { NO_POSITION } from "../base/index.js";
-import { LogError } from "../replication/ports/index.js";
-import { type ActiveSegment, createInitialSegment } from "./active-segment.js";
-import { toLogError } from "./errors.js";
-import { takeLock } from "./inspect.js";
-import { type Identity, NO_HARD_STATE } from "./log-scan.js";
-import { recoverLog } from "./recover.js";
-import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.js";
+import { NO_POSITION } from "../base/index.ts";
+import { LogError } from "../replication/ports/index.ts";
+import { type ActiveSegment, createInitialSegment } from "./active-segment.ts";
+import { toLogError } from "./errors.ts";
+import { takeLock } from "./inspect.ts";
+import { type Identity, NO_HARD_STATE } from "./log-scan.ts";
+import { recoverLog } from "./recover.ts";
+import { SegmentedLog, type SegmentedLogOptions } from "./segmented-log.ts";
 
 /**
  * Opens or creates the log in `directory`, runs crash recovery, and makes the result durable.

@@ -1,7 +1,7 @@
-import { invariant, type Position } from "../base/index.js";
-import type { Entry, HardState } from "../replication/ports/index.js";
-import { RECORD_BYTES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
+import { invariant, type Position } from "../base/index.ts";
+import type { Entry, HardState } from "../replication/ports/index.ts";
+import { RECORD_BYTES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 /**
  * Asserts that the entries continue the log and respect the size limits.

@@ -5,9 +5,9 @@ import {
   type LogFixture,
   newLogFixture,
   openLog,
-} from "../../test/simulation/log-fixture.js";
-import type { Entry } from "../replication/ports/index.js";
-import { readFragments } from "./read-fragments.js";
+} from "../../test/simulation/log-fixture.ts";
+import type { Entry } from "../replication/ports/index.ts";
+import { readFragments } from "./read-fragments.ts";
 
 /** An entry replaces those from its index on. */
 async function write(entries: readonly Entry[]): Promise<LogFixture> {

@@ -1,17 +1,17 @@
-import { toLogIndex, toTerm } from "../base/index.js";
+import { toLogIndex, toTerm } from "../base/index.ts";
 import {
   decodeHardState,
   entryKind,
   HEADER_BYTES,
   RECORD_TYPES,
   type RecordView,
-} from "./format.js";
-import type { LogLocation } from "./inspect.js";
-import { LOG_LIMITS } from "./limits.js";
-import { LogMap } from "./log-map.js";
-import { listSegments, type Segment, scanLog } from "./log-scan.js";
-import { type LogView, viewOf } from "./read-log.js";
-import { findDurabilityProof, ScanBuffer, scanRecords } from "./segment-scan.js";
+} from "./format.ts";
+import type { LogLocation } from "./inspect.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import { LogMap } from "./log-map.ts";
+import { listSegments, type Segment, scanLog } from "./log-scan.ts";
+import { type LogView, viewOf } from "./read-log.ts";
+import { findDurabilityProof, ScanBuffer, scanRecords } from "./segment-scan.ts";
 
 export interface LogFragments {
   readonly state: "valid" | "corrupt" | "missing";

@@ -1,8 +1,8 @@
-import type { Entry, LogStore } from "../replication/ports/index.js";
-import { EntryReader, type ReadBatch } from "./entry-reader.js";
-import type { LogLocation } from "./inspect.js";
-import { LOG_LIMITS } from "./limits.js";
-import { assertNotCorrupt, type LogScan, listSegments, type Segment, scanLog } from "./log-scan.js";
+import type { Entry, LogStore } from "../replication/ports/index.ts";
+import { EntryReader, type ReadBatch } from "./entry-reader.ts";
+import type { LogLocation } from "./inspect.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import { assertNotCorrupt, type LogScan, listSegments, type Segment, scanLog } from "./log-scan.ts";
 
 /** A read-only view of a log, in the state that recovery would produce. */
 export interface LogView

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { RecordBatch } from "./record-batch.js";
+import { RecordBatch } from "./record-batch.ts";
 
 it("does not keep the buffer of a large record", () => {
   const batch = new RecordBatch();

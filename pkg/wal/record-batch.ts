@@ -1,6 +1,6 @@
-import { invariant } from "../base/index.js";
-import { encodeRecord, RECORD_BYTES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
+import { invariant } from "../base/index.ts";
+import { encodeRecord, RECORD_BYTES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 const FIRST_BYTES = 1024 * 1024;
 /** Only a single large record makes the buffer larger than this. */

@@ -1,6 +1,6 @@
-import type { FileSystem, Logger } from "../runtime/index.js";
-import { HEADER_BYTES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
+import type { FileSystem, Logger } from "../runtime/index.ts";
+import { HEADER_BYTES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
 import {
   assertNotCorrupt,
   type Identity,
@@ -9,7 +9,7 @@ import {
   type Problem,
   type Segment,
   scanLog,
-} from "./log-scan.js";
+} from "./log-scan.ts";
 
 /**
  * Crash recovery: removes superseded segments, truncates a torn tail, and syncs the rest. It is

@@ -1,10 +1,10 @@
-import { isNoSpace } from "../base/index.js";
-import type { Entry, HardState } from "../replication/ports/index.js";
-import type { File } from "../runtime/index.js";
-import type { ActiveSegment } from "./active-segment.js";
-import { encodeHardState, RECORD_TYPES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
-import type { RecordBatch } from "./record-batch.js";
+import { isNoSpace } from "../base/index.ts";
+import type { Entry, HardState } from "../replication/ports/index.ts";
+import type { File } from "../runtime/index.ts";
+import type { ActiveSegment } from "./active-segment.ts";
+import { encodeHardState, RECORD_TYPES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import type { RecordBatch } from "./record-batch.ts";
 
 const CHECKSUM_BYTES = 4;
 

@@ -1,4 +1,4 @@
-import type { File } from "../runtime/index.js";
+import type { File } from "../runtime/index.ts";
 import {
   decodeHeader,
   decodeRecord,
@@ -7,8 +7,8 @@ import {
   type SegmentHeader,
   SHORT,
   shortRecordBytes,
-} from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
+} from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
 
 /** The read buffer of a segment scan. It grows to fit the largest record. */
 export class ScanBuffer {

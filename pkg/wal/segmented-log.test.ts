@@ -9,13 +9,13 @@ import {
   sameHardState,
   text,
   withFiles,
-} from "../../test/simulation/log-fixture.js";
-import { InvariantViolation, toLogIndex, toTerm } from "../base/index.js";
-import type { Entry, HardState } from "../replication/ports/index.js";
-import { decodeHeader, encodeHeader, type SegmentHeader } from "./format.js";
-import { cutLog, type SegmentedLog, verifyLog } from "./index.js";
-import { LOG_LIMITS } from "./limits.js";
-import { RecordBatch } from "./record-batch.js";
+} from "../../test/simulation/log-fixture.ts";
+import { InvariantViolation, toLogIndex, toTerm } from "../base/index.ts";
+import type { Entry, HardState } from "../replication/ports/index.ts";
+import { decodeHeader, encodeHeader, type SegmentHeader } from "./format.ts";
+import { cutLog, type SegmentedLog, verifyLog } from "./index.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import { RecordBatch } from "./record-batch.ts";
 
 const at = toLogIndex;
 const some = (from: number, count: number, term = 1) =>

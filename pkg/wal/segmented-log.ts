@@ -5,34 +5,34 @@ import {
   type Position,
   type Term,
   toLogIndex,
-} from "../base/index.js";
+} from "../base/index.ts";
 import {
   type Entry,
   type HardState,
   LogError,
   type LogOutline,
   type LogStore,
-} from "../replication/ports/index.js";
-import type { Clock, FileLock, FileSystem, Logger, Metrics } from "../runtime/index.js";
+} from "../replication/ports/index.ts";
+import type { Clock, FileLock, FileSystem, Logger, Metrics } from "../runtime/index.ts";
 import {
   type ActiveSegment,
   createInitialSegment,
   createNextSegment,
   type RecoveredLog,
   toSegment,
-} from "./active-segment.js";
-import { EntryReader } from "./entry-reader.js";
-import { EntryTail } from "./entry-tail.js";
-import { closedError, fatalError, toLogError } from "./errors.js";
-import { RECORD_TYPES } from "./format.js";
-import { LOG_LIMITS } from "./limits.js";
-import type { LogMap } from "./log-map.js";
-import type { Identity, Segment } from "./log-scan.js";
-import { createLogMetrics, type LogMetrics } from "./metrics.js";
-import { assertEntries, assertHardState, differsOnlyInCommit } from "./preconditions.js";
-import { RecordBatch } from "./record-batch.js";
-import { addEntries, addHardState, carryCommit, SegmentAppend } from "./segment-append.js";
-import { SyncQueue } from "./sync-queue.js";
+} from "./active-segment.ts";
+import { EntryReader } from "./entry-reader.ts";
+import { EntryTail } from "./entry-tail.ts";
+import { closedError, fatalError, toLogError } from "./errors.ts";
+import { RECORD_TYPES } from "./format.ts";
+import { LOG_LIMITS } from "./limits.ts";
+import type { LogMap } from "./log-map.ts";
+import type { Identity, Segment } from "./log-scan.ts";
+import { createLogMetrics, type LogMetrics } from "./metrics.ts";
+import { assertEntries, assertHardState, differsOnlyInCommit } from "./preconditions.ts";
+import { RecordBatch } from "./record-batch.ts";
+import { addEntries, addHardState, carryCommit, SegmentAppend } from "./segment-append.ts";
+import { SyncQueue } from "./sync-queue.ts";
 
 export interface SegmentedLogOptions {
   /** The directory of the segment files; created if missing. */

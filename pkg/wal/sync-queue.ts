@@ -1,4 +1,4 @@
-import type { LogIndex } from "../base/index.js";
+import type { LogIndex } from "../base/index.ts";
 
 /** Group commit: one sync runs at a time, and all requests made meanwhile share the next one. */
 export class SyncQueue {

@@ -6,18 +6,18 @@
  */
 
 import type { Worker } from "node:worker_threads";
-import { hasField } from "../base/has-field.js";
-import { SequenceMap } from "../base/sequence-map.js";
-import { toWriteResultData } from "../replication/client/node-host.js";
-import type { FromNode, WriteResultData } from "../replication/index.js";
-import type { WaitingCalls } from "../replication/mode/tickets.js";
-import type { Entry, StateMachine } from "../replication/ports/index.js";
+import { hasField } from "../base/has-field.ts";
+import { SequenceMap } from "../base/sequence-map.ts";
+import { toWriteResultData } from "../replication/client/node-host.ts";
+import type { FromNode, WriteResultData } from "../replication/index.ts";
+import type { WaitingCalls } from "../replication/mode/tickets.ts";
+import type { Entry, StateMachine } from "../replication/ports/index.ts";
 import {
   type LocalAcknowledgement,
   serveStateMachine,
-} from "../state-machine/state-machine-port.js";
-import type { CallPort } from "../threads/thread-calls.js";
-import type { Host } from "./open-host.js";
+} from "../state-machine/state-machine-port.ts";
+import type { CallPort } from "../threads/thread-calls.ts";
+import type { Host } from "./open-host.ts";
 
 type Port = Pick<Worker, "postMessage"> & {
   on(event: "message", listener: (message: object) => void): unknown;

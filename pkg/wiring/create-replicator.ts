@@ -1,42 +1,42 @@
 import type { MessagePort } from "node:worker_threads";
-import type { ExtendAdmin } from "../admin/admin-listener.js";
-import { invariant, once, parseNodeId } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import { settingOf } from "../config/settings.js";
-import type { StoredIdentity } from "../data-dir/identity.js";
-import type { ReplicatorDeps } from "../replication/client/base-replicator.js";
+import type { ExtendAdmin } from "../admin/admin-listener.ts";
+import { invariant, once, parseNodeId } from "../base/index.ts";
+import type { Config } from "../config/index.ts";
+import { settingOf } from "../config/settings.ts";
+import type { StoredIdentity } from "../data-dir/identity.ts";
+import type { ReplicatorDeps } from "../replication/client/base-replicator.ts";
 import {
   type AnyReplicator,
   HaStandbyReplicator,
   MultiRegionReplicator,
   RaftReplicator,
   StandaloneReplicator,
-} from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { FromNode, OpenChannel } from "../replication/index.js";
-import { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "../replication/limits.js";
-import type { StateMachine } from "../replication/ports/index.js";
+} from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { FromNode, OpenChannel } from "../replication/index.ts";
+import { checkLimits, DEFAULT_LIMITS, type ReplicationLimits } from "../replication/limits.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
 import {
   createRequestIds,
   type Logger,
   type Metrics,
   noMetrics,
   silentLogger,
-} from "../runtime/index.js";
-import type { Clock } from "../runtime/time.js";
-import { CheckedStateMachine } from "../state-machine/index.js";
-import { connectStateMachine, type WriterPortSource } from "../state-machine/state-machine-port.js";
-import { observedMetrics, recorderOf } from "./forwarding-metrics.js";
-import { configForKind, peerNameOf } from "./kinds/check-kind.js";
-import { type RegionDeps, type StateKind, traitsOf } from "./kinds/state-kind.js";
-import type { LocalAdmin } from "./local-admin.js";
-import { toHaSetup } from "./modes/ha-setup.js";
-import { toNodeSetup } from "./modes/node-setup.js";
-import { toWritePolicy } from "./modes/write-policy.js";
-import { loadBackupCheck, NodeStartup } from "./node-startup.js";
-import type { NodeSystem } from "./node-system.js";
-import type { CreateReplicatorOptions } from "./replicator-options.js";
-import { WorkerChannel } from "./worker-channel.js";
+} from "../runtime/index.ts";
+import type { Clock } from "../runtime/time.ts";
+import { CheckedStateMachine } from "../state-machine/index.ts";
+import { connectStateMachine, type WriterPortSource } from "../state-machine/state-machine-port.ts";
+import { observedMetrics, recorderOf } from "./forwarding-metrics.ts";
+import { configForKind, peerNameOf } from "./kinds/check-kind.ts";
+import { type RegionDeps, type StateKind, traitsOf } from "./kinds/state-kind.ts";
+import type { LocalAdmin } from "./local-admin.ts";
+import { toHaSetup } from "./modes/ha-setup.ts";
+import { toNodeSetup } from "./modes/node-setup.ts";
+import { toWritePolicy } from "./modes/write-policy.ts";
+import { loadBackupCheck, NodeStartup } from "./node-startup.ts";
+import type { NodeSystem } from "./node-system.ts";
+import type { CreateReplicatorOptions } from "./replicator-options.ts";
+import { WorkerChannel } from "./worker-channel.ts";
 
 /** The options of a replicator inside the database's server, which has the listeners. */
 export interface NodeOptions extends CreateReplicatorOptions {
@@ -55,7 +55,7 @@ export interface NodeOptions extends CreateReplicatorOptions {
   };
 }
 
-const loadHost = once(() => import("./open-host.js"));
+const loadHost = once(() => import("./open-host.ts"));
 
 /**
  * Imports the code of the clustered modes in advance. Simulations need this because a dynamic
@@ -120,7 +120,7 @@ export function createReplicatorOn(
     observeWrite: (write) => startup.admin?.observeWrite(write),
     adminUrl: server?.adminUrl ?? (() => startup.admin?.url ?? null),
     writeSnapshot: async (reader, path) =>
-      (await import("./restore/saved-snapshot.js")).writeSnapshot(reader, path, {
+      (await import("./restore/saved-snapshot.ts")).writeSnapshot(reader, path, {
         config,
         replicator,
         kind,

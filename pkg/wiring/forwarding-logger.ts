@@ -1,5 +1,5 @@
-import type { LogFields, Logger } from "../runtime/index.js";
-import type { FromWorker } from "./worker-messages.js";
+import type { LogFields, Logger } from "../runtime/index.ts";
+import type { FromWorker } from "./worker-messages.ts";
 
 /** Forwards log lines to the thread that owns the logger. */
 export function forwardingLogger(

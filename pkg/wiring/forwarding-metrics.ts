@@ -1,5 +1,5 @@
-import type { Cancel, Metrics, Timers } from "../runtime/index.js";
-import type { Labels } from "../runtime/metrics.js";
+import type { Cancel, Metrics, Timers } from "../runtime/index.ts";
+import type { Labels } from "../runtime/metrics.ts";
 
 const FLUSH_INTERVAL_MS = 250;
 /** A full batch is sent at once. */

@@ -6,13 +6,13 @@
 import { existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { rm } from "node:fs/promises";
 import { join } from "node:path";
-import { FILES } from "../data-dir/layout.js";
-import type { NodeDiagnostics } from "../replication/driver/diagnostics.js";
-import { clusterProblems } from "../replication/health/cluster.js";
-import type { ReplicatorClient } from "../replication/index.js";
-import type { HealthProblem } from "../replication/problem.js";
-import { type Cancel, delay, type Timers } from "../runtime/time.js";
-import type { NodeSystem } from "./node-system.js";
+import { FILES } from "../data-dir/layout.ts";
+import type { NodeDiagnostics } from "../replication/driver/diagnostics.ts";
+import { clusterProblems } from "../replication/health/cluster.ts";
+import type { ReplicatorClient } from "../replication/index.ts";
+import type { HealthProblem } from "../replication/problem.ts";
+import { type Cancel, delay, type Timers } from "../runtime/time.ts";
+import type { NodeSystem } from "./node-system.ts";
 
 const CALLER_POLL_MS = 100;
 const MEMBERS_TIMEOUT_MS = 8_000;

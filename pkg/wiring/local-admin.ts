@@ -1,11 +1,11 @@
 import type { Socket } from "node:net";
-import type { AdminListener } from "../admin/admin-listener.js";
-import { SERVICE_LIMITS } from "../admin/limits.js";
-import { History } from "../admin/monitoring/history.js";
-import { once } from "../base/index.js";
-import { messageOf } from "../base/message-of.js";
-import type { Replicator } from "../replication/index.js";
-import type { Logger } from "../runtime/index.js";
+import type { AdminListener } from "../admin/admin-listener.ts";
+import { SERVICE_LIMITS } from "../admin/limits.ts";
+import { History } from "../admin/monitoring/history.ts";
+import { once } from "../base/index.ts";
+import { messageOf } from "../base/message-of.ts";
+import type { Replicator } from "../replication/index.ts";
+import type { Logger } from "../runtime/index.ts";
 
 /**
  * Serves the admin routes on the socket in the data directory. A node without an admin listener

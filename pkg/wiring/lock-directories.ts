@@ -1,8 +1,8 @@
-import { messageOf } from "../base/message-of.js";
-import { openDirectories } from "../data-dir/layout.js";
-import { delay, type FileLock, type Logger } from "../runtime/index.js";
-import { hasCode, systemError } from "../runtime/node/system-error.js";
-import type { NodeSystem } from "./node-system.js";
+import { messageOf } from "../base/message-of.ts";
+import { openDirectories } from "../data-dir/layout.ts";
+import { delay, type FileLock, type Logger } from "../runtime/index.ts";
+import { hasCode, systemError } from "../runtime/node/system-error.ts";
+import type { NodeSystem } from "./node-system.ts";
 
 const RETRY_MS = 50;
 

@@ -1,35 +1,35 @@
-import type { AdminListener, ExtendAdmin } from "../admin/admin-listener.js";
-import type { History } from "../admin/monitoring/history.js";
-import { closeAllInOrder, once } from "../base/index.js";
-import type { Config } from "../config/index.js";
-import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.js";
-import { PENDING_RESTORE } from "../data-dir/layout.js";
-import { describeFailure } from "../replication/client/node-host.js";
+import type { AdminListener, ExtendAdmin } from "../admin/admin-listener.ts";
+import type { History } from "../admin/monitoring/history.ts";
+import { closeAllInOrder, once } from "../base/index.ts";
+import type { Config } from "../config/index.ts";
+import { loadOrCreateIdentity, type StoredIdentity } from "../data-dir/identity.ts";
+import { PENDING_RESTORE } from "../data-dir/layout.ts";
+import { describeFailure } from "../replication/client/node-host.ts";
 import {
   fileProblemsOf,
   reportStateProblems,
   startObstacles,
-} from "../replication/client/state-problems.js";
-import { FILE_PROBLEMS_TOPIC } from "../replication/driver/diagnostics.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { Cancel, Logger } from "../runtime/index.js";
-import { serveHealthRequests } from "./health-requests.js";
-import { checkStateKind } from "./kinds/check-kind.js";
-import type { StateKind } from "./kinds/state-kind.js";
-import type { LocalAdmin } from "./local-admin.js";
-import { toPeerCredentials } from "./modes/node-setup.js";
-import type { NodeSystem } from "./node-system.js";
-import { ConfigFileCheck } from "./settings/config-file-check.js";
+} from "../replication/client/state-problems.ts";
+import { FILE_PROBLEMS_TOPIC } from "../replication/driver/diagnostics.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { FromNode, NodeChannel, OpenChannel, ReplicatorClient } from "../replication/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { Cancel, Logger } from "../runtime/index.ts";
+import { serveHealthRequests } from "./health-requests.ts";
+import { checkStateKind } from "./kinds/check-kind.ts";
+import type { StateKind } from "./kinds/state-kind.ts";
+import type { LocalAdmin } from "./local-admin.ts";
+import { toPeerCredentials } from "./modes/node-setup.ts";
+import type { NodeSystem } from "./node-system.ts";
+import { ConfigFileCheck } from "./settings/config-file-check.ts";
 import {
   type SecretDigests,
   type SecretWatcher,
   secretDigests,
   watchSecretFiles,
-} from "./settings/secret-files.js";
+} from "./settings/secret-files.ts";
 
-export const loadBackupCheck = once(() => import("./restore/backup-check.js"));
+export const loadBackupCheck = once(() => import("./restore/backup-check.ts"));
 
 /** A log grows by a few entries for each start or election, so a longer one has writes. */
 const UNUSED_ENTRIES_MAX = 1_000;
@@ -145,7 +145,7 @@ export class NodeStartup {
     const restores = config.backup.restoreIfEmpty === true;
     if (restores) {
       await this.#checkBackup(replicator);
-      const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.js");
+      const { stageRestoreIfEmpty } = await import("./restore/restore-if-empty.ts");
       await stageRestoreIfEmpty(config, kind, stateMachine, logger, system);
     }
     const wanted = {
@@ -174,7 +174,7 @@ export class NodeStartup {
         system.fileSystem.exists(`${replicationDir}/${name}`),
       )
     ) {
-      const { completeRestore } = await import("./restore/complete-restore.js");
+      const { completeRestore } = await import("./restore/complete-restore.ts");
       await completeRestore({ ...system, replicationDir, identity, kind, stateMachine, logger });
     }
     return identity;
@@ -201,8 +201,8 @@ export class NodeStartup {
     history?: History,
   ): Promise<AdminListener> {
     const { config, stateMachine, kind, logger, extendAdmin } = this.#deps;
-    const { openAdminListener } = await import("../admin/admin-listener.js");
-    const { nodeFilesOf } = await import("./restore/saved-snapshot.js");
+    const { openAdminListener } = await import("../admin/admin-listener.ts");
+    const { nodeFilesOf } = await import("./restore/saved-snapshot.ts");
     return openAdminListener({
       config,
       stateMachine,

@@ -1,12 +1,12 @@
-import type { ObjectStore } from "../backup/index.js";
-import type { Transport } from "../replication/ports/index.js";
-import type { RaftCore } from "../replication/raft/index.js";
-import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../runtime/index.js";
-import { nodeFileSystem } from "../runtime/node/file-system.js";
-import { nodeNetwork } from "../runtime/node/network.js";
-import { systemRandom } from "../runtime/node/random.js";
-import { systemClock, systemTimers } from "../runtime/node/time.js";
-import { watchDirectory } from "../runtime/node/watch-directory.js";
+import type { ObjectStore } from "../backup/index.ts";
+import type { Transport } from "../replication/ports/index.ts";
+import type { RaftCore } from "../replication/raft/index.ts";
+import type { Clock, FileSystem, HttpClient, Network, Random, Timers } from "../runtime/index.ts";
+import { nodeFileSystem } from "../runtime/node/file-system.ts";
+import { nodeNetwork } from "../runtime/node/network.ts";
+import { systemRandom } from "../runtime/node/random.ts";
+import { systemClock, systemTimers } from "../runtime/node/time.ts";
+import { watchDirectory } from "../runtime/node/watch-directory.ts";
 
 /** A node's interfaces to the operating system. Simulations substitute their own. */
 export interface NodeSystem {

@@ -1,39 +1,39 @@
 import { join } from "node:path";
 import type { MessagePort } from "node:worker_threads";
-import { type JsonValue, once } from "../base/index.js";
-import { holdsState } from "../data-dir/rejoin.js";
-import type { Overruling } from "../replication/abort/overruling.js";
-import { NodeHost } from "../replication/client/node-host.js";
-import { ApplyWatchdog } from "../replication/driver/apply-watchdog.js";
-import { HistoryGate, NodeHistory } from "../replication/history/index.js";
+import { type JsonValue, once } from "../base/index.ts";
+import { holdsState } from "../data-dir/rejoin.ts";
+import type { Overruling } from "../replication/abort/overruling.ts";
+import { NodeHost } from "../replication/client/node-host.ts";
+import { ApplyWatchdog } from "../replication/driver/apply-watchdog.ts";
+import { HistoryGate, NodeHistory } from "../replication/history/index.ts";
 import type {
   FromNode,
   GateHost,
   PeerCredentials,
   ReplicationLimits,
   ToNode,
-} from "../replication/index.js";
-import type { Mode } from "../replication/mode/mode.js";
-import type { WaitingCalls } from "../replication/mode/tickets.js";
-import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
-import type { Entry, LogStore, StateMachine } from "../replication/ports/index.js";
-import type { Mode as ModeName } from "../replication/replicator.js";
-import { SetAside } from "../replication/set-aside/index.js";
-import { StandaloneMode } from "../replication/standalone/mode.js";
-import { FormatLevelCache } from "../replication/upgrade/index.js";
-import type { EvidenceDeps } from "../replication/verification/evidence.js";
-import { ReplaceableState } from "../replication/verification/replaceable-state.js";
-import type { Logger, Metrics } from "../runtime/index.js";
-import { LeaderClock } from "../state-machine/leader-clock.js";
-import { openSegmentedLog } from "../wal/index.js";
-import { type CommandRules, deleteRuleOf } from "./kinds/command-rules.js";
-import type { KindTraits } from "./kinds/state-kind.js";
-import { ClusterTransports } from "./modes/cluster-transports.js";
-import { checkModeChange } from "./modes/mode-change.js";
-import type { NodeSetup } from "./modes/node-setup.js";
-import { toRejoiningSetup } from "./modes/rejoining-setup.js";
-import type { NodeSystem } from "./node-system.js";
-import type { Skipping } from "./skip/open-skipping.js";
+} from "../replication/index.ts";
+import type { Mode } from "../replication/mode/mode.ts";
+import type { WaitingCalls } from "../replication/mode/tickets.ts";
+import { OutcomeFiles } from "../replication/outcomes/outcome-files.ts";
+import type { Entry, LogStore, StateMachine } from "../replication/ports/index.ts";
+import type { Mode as ModeName } from "../replication/replicator.ts";
+import { SetAside } from "../replication/set-aside/index.ts";
+import { StandaloneMode } from "../replication/standalone/mode.ts";
+import { FormatLevelCache } from "../replication/upgrade/index.ts";
+import type { EvidenceDeps } from "../replication/verification/evidence.ts";
+import { ReplaceableState } from "../replication/verification/replaceable-state.ts";
+import type { Logger, Metrics } from "../runtime/index.ts";
+import { LeaderClock } from "../state-machine/leader-clock.ts";
+import { openSegmentedLog } from "../wal/index.ts";
+import { type CommandRules, deleteRuleOf } from "./kinds/command-rules.ts";
+import type { KindTraits } from "./kinds/state-kind.ts";
+import { ClusterTransports } from "./modes/cluster-transports.ts";
+import { checkModeChange } from "./modes/mode-change.ts";
+import type { NodeSetup } from "./modes/node-setup.ts";
+import { toRejoiningSetup } from "./modes/rejoining-setup.ts";
+import type { NodeSystem } from "./node-system.ts";
+import type { Skipping } from "./skip/open-skipping.ts";
 
 export interface OpenHostDeps {
   readonly setup: NodeSetup;
@@ -59,10 +59,10 @@ export interface Host {
 
 type Tagged = { readonly kind: string };
 
-export const loadHaMode = once(() => import("./modes/open-ha-mode.js"));
-export const loadBackup = once(() => import("./backup/prepare-archive.js"));
-export const loadSkipping = once(() => import("./skip/open-skipping.js"));
-export const loadRaftMode = once(() => import("./modes/open-raft-mode.js"));
+export const loadHaMode = once(() => import("./modes/open-ha-mode.ts"));
+export const loadBackup = once(() => import("./backup/prepare-archive.ts"));
+export const loadSkipping = once(() => import("./skip/open-skipping.ts"));
+export const loadRaftMode = once(() => import("./modes/open-raft-mode.ts"));
 
 /**
  * Opens the log and the configured mode, importing only that mode's code. Rejects if either fails

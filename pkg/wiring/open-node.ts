@@ -1,19 +1,19 @@
 /** The steps by which every entry point, and `nornicd`, opens a node. */
 
-import { closeAllInOrder } from "../base/index.js";
-import { once } from "../base/once.js";
-import type { Config } from "../config/index.js";
-import { directoriesIn } from "../data-dir/layout.js";
-import { pendingRejoin, rejoinIfPending } from "../data-dir/rejoin.js";
-import { clearStartFailure, recordStartFailure } from "../data-dir/start-failure.js";
-import type { AnyReplicator } from "../replication/client/index.js";
-import { ReplicationError } from "../replication/errors.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { FileLock, Logger, Network } from "../runtime/index.js";
-import { createReplicatorOn, type NodeOptions } from "./create-replicator.js";
-import type { StateKind } from "./kinds/state-kind.js";
-import { lockDirectories } from "./lock-directories.js";
-import { type NodeSystem, nodeSystem } from "./node-system.js";
+import { closeAllInOrder } from "../base/index.ts";
+import { once } from "../base/once.ts";
+import type { Config } from "../config/index.ts";
+import { directoriesIn } from "../data-dir/layout.ts";
+import { pendingRejoin, rejoinIfPending } from "../data-dir/rejoin.ts";
+import { clearStartFailure, recordStartFailure } from "../data-dir/start-failure.ts";
+import type { AnyReplicator } from "../replication/client/index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { FileLock, Logger, Network } from "../runtime/index.ts";
+import { createReplicatorOn, type NodeOptions } from "./create-replicator.ts";
+import type { StateKind } from "./kinds/state-kind.ts";
+import { lockDirectories } from "./lock-directories.ts";
+import { type NodeSystem, nodeSystem } from "./node-system.ts";
 
 /**
  * Locks the data directory and completes a pending rejoin; `open` may then open the state. The lock
@@ -41,7 +41,7 @@ export async function openNode<Node>(
     lock = await lockDirectories(directories, system, logger, config.lockTimeoutMs);
     clearStartFailure(config.dataDir);
     if (pendingRejoin(directories, system.fileSystem) === "requested")
-      await (await import("./salvage-superseded.js")).salvageSuperseded(config, system);
+      await (await import("./salvage-superseded.ts")).salvageSuperseded(config, system);
     await rejoinIfPending(directories, system, logger);
     return await open(system, unlock);
   } catch (error) {

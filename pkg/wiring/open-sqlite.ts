@@ -1,15 +1,15 @@
-import { ANY } from "../replication/options/rules.js";
-import { checkDefinition } from "../sqlite/api/definition.js";
-import type { TransactionFunctions } from "../sqlite/api/transactions.js";
-import type { SqliteDefinition, SqliteHandle } from "../sqlite/api/types.js";
-import { SQLITE_KIND } from "./kinds/sqlite.js";
+import { ANY } from "../replication/options/rules.ts";
+import { checkDefinition } from "../sqlite/api/definition.ts";
+import type { TransactionFunctions } from "../sqlite/api/transactions.ts";
+import type { SqliteDefinition, SqliteHandle } from "../sqlite/api/types.ts";
+import { SQLITE_KIND } from "./kinds/sqlite.ts";
 import {
   type NodeSource,
   type OpenOptions,
   readArguments,
   toConfig,
-} from "./settings/config-sources.js";
-import { openInThisThread } from "./sqlite/node/open-in-this-thread.js";
+} from "./settings/config-sources.ts";
+import { openInThisThread } from "./sqlite/node/open-in-this-thread.ts";
 
 export type SqliteOptions<Functions extends TransactionFunctions = TransactionFunctions> =
   SqliteDefinition<Functions> & OpenOptions;
@@ -50,7 +50,7 @@ export async function openSqlite<Functions extends TransactionFunctions = Record
   const config = toConfig(options, SQLITE_KIND);
   if (config.hrana !== undefined) {
     if (options.network === undefined) {
-      const { openInWorker } = await import("./sqlite/thread/open-in-worker.js");
+      const { openInWorker } = await import("./sqlite/thread/open-in-worker.ts");
       return (await openInWorker(config, definition, options)) as SqliteHandle<Functions>;
     }
     const text =

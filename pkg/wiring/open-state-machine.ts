@@ -1,10 +1,10 @@
-import type { Config } from "../config/index.js";
-import { snapshotDirectory } from "../data-dir/layout.js";
-import { UNPROVEN } from "../replication/abort/core.js";
-import { OutcomeLog } from "../replication/outcomes/outcome-log.js";
-import type { Replicator } from "../replication/replicator.js";
-import type { Logger } from "../runtime/index.js";
-import { codeIdOf } from "../state-machine/code-id.js";
+import type { Config } from "../config/index.ts";
+import { snapshotDirectory } from "../data-dir/layout.ts";
+import { UNPROVEN } from "../replication/abort/core.ts";
+import { OutcomeLog } from "../replication/outcomes/outcome-log.ts";
+import type { Replicator } from "../replication/replicator.ts";
+import type { Logger } from "../runtime/index.ts";
+import { codeIdOf } from "../state-machine/code-id.ts";
 import {
   type ApplicationHandle,
   type CommandContext,
@@ -15,20 +15,20 @@ import {
   SnapshotStore,
   type StateMachineDefinition,
   StateMachineNode,
-} from "../state-machine/index.js";
-import { digestOfProcess, type SourceDigest } from "../state-machine/source-digest.js";
-import { FirstVersion, settleVersion } from "../state-machine/versions.js";
-import { checkStateKind } from "./kinds/check-kind.js";
-import { DEFINED_KIND } from "./kinds/defined.js";
-import type { NodeSystem } from "./node-system.js";
-import { openNode, withReplica } from "./open-node.js";
-import type { CreateReplicatorOptions } from "./replicator-options.js";
+} from "../state-machine/index.ts";
+import { digestOfProcess, type SourceDigest } from "../state-machine/source-digest.ts";
+import { FirstVersion, settleVersion } from "../state-machine/versions.ts";
+import { checkStateKind } from "./kinds/check-kind.ts";
+import { DEFINED_KIND } from "./kinds/defined.ts";
+import type { NodeSystem } from "./node-system.ts";
+import { openNode, withReplica } from "./open-node.ts";
+import type { CreateReplicatorOptions } from "./replicator-options.ts";
 import {
   type NodeSource,
   type OpenOptions,
   readArguments,
   toConfig,
-} from "./settings/config-sources.js";
+} from "./settings/config-sources.ts";
 
 /** Starts a node of a definition with `commands`, whose results are typed per command. */
 export function openStateMachine<State extends object, Handlers, Snapshot>(

@@ -1,23 +1,23 @@
-import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.js";
-import { once } from "../base/once.js";
-import type { Config } from "../config/index.js";
-import { FILES } from "../data-dir/layout.js";
-import { clearStartFailure } from "../data-dir/start-failure.js";
-import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.js";
-import { explainAddressError } from "../replication/listen-error.js";
-import type { Address, Logger, Metrics } from "../runtime/index.js";
+import { closeAllInOrder, type NodeId, parseNodeId } from "../base/index.ts";
+import { once } from "../base/once.ts";
+import type { Config } from "../config/index.ts";
+import { FILES } from "../data-dir/layout.ts";
+import { clearStartFailure } from "../data-dir/start-failure.ts";
+import { ARBITER_LIMITS, LeaseRegister, witnessHandler } from "../replication/arbiter/index.ts";
+import { explainAddressError } from "../replication/listen-error.ts";
+import type { Address, Logger, Metrics } from "../runtime/index.ts";
 import {
   nodeFileSystem,
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../runtime/node/index.js";
-import { createTransport } from "../transport/index.js";
-import { lockDirectories } from "./lock-directories.js";
-import { toPeerCredentials, toPort } from "./modes/node-setup.js";
-import { nodeSystem } from "./node-system.js";
-import { checkRenewal } from "./settings/check-renewal.js";
+} from "../runtime/node/index.ts";
+import { createTransport } from "../transport/index.ts";
+import { lockDirectories } from "./lock-directories.ts";
+import { toPeerCredentials, toPort } from "./modes/node-setup.ts";
+import { nodeSystem } from "./node-system.ts";
+import { checkRenewal } from "./settings/check-renewal.ts";
 
 export interface RunningWitness {
   readonly nodeId: NodeId;

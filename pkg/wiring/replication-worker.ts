@@ -1,10 +1,10 @@
 import { parentPort, workerData } from "node:worker_threads";
-import { invariant } from "../base/index.js";
-import { collectOnRequest } from "../runtime/node/garbage-collection.js";
-import { connectStateMachine } from "../state-machine/state-machine-port.js";
-import { AcknowledgedCalls, callsOver } from "./application-state-machine.js";
-import { runReplication } from "./run-replication.js";
-import type { ReplicationWorkerData } from "./worker-messages.js";
+import { invariant } from "../base/index.ts";
+import { collectOnRequest } from "../runtime/node/garbage-collection.ts";
+import { connectStateMachine } from "../state-machine/state-machine-port.ts";
+import { AcknowledgedCalls, callsOver } from "./application-state-machine.ts";
+import { runReplication } from "./run-replication.ts";
+import type { ReplicationWorkerData } from "./worker-messages.ts";
 
 collectOnRequest();
 

@@ -1,5 +1,5 @@
-import type { ReplicationLimits } from "../replication/limits.js";
-import type { Logger, Metrics, Network } from "../runtime/index.js";
+import type { ReplicationLimits } from "../replication/limits.ts";
+import type { Logger, Metrics, Network } from "../runtime/index.ts";
 
 export interface CreateReplicatorOptions {
   /** Without one, errors and the warnings that need your action become process warnings. */

@@ -1,16 +1,16 @@
 import type { MessagePort } from "node:worker_threads";
-import type { JsonValue } from "../base/index.js";
-import { describeFailure } from "../replication/client/node-host.js";
-import type { ToNode } from "../replication/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import { eventLoopDelay } from "../runtime/node/event-loop-delay.js";
-import { prometheusMetrics } from "../runtime/node/metrics.js";
-import { type AcknowledgedCalls, isChannelMessage } from "./application-state-machine.js";
-import { forwardingLogger } from "./forwarding-logger.js";
-import { MetricBatcher, observedMetrics } from "./forwarding-metrics.js";
-import { nodeSystem } from "./node-system.js";
-import { openHost } from "./open-host.js";
-import type { FromWorker, ReplicationSetup } from "./worker-messages.js";
+import type { JsonValue } from "../base/index.ts";
+import { describeFailure } from "../replication/client/node-host.ts";
+import type { ToNode } from "../replication/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import { eventLoopDelay } from "../runtime/node/event-loop-delay.ts";
+import { prometheusMetrics } from "../runtime/node/metrics.ts";
+import { type AcknowledgedCalls, isChannelMessage } from "./application-state-machine.ts";
+import { forwardingLogger } from "./forwarding-logger.ts";
+import { MetricBatcher, observedMetrics } from "./forwarding-metrics.ts";
+import { nodeSystem } from "./node-system.ts";
+import { openHost } from "./open-host.ts";
+import type { FromWorker, ReplicationSetup } from "./worker-messages.ts";
 
 /**
  * Runs a node's replication in this worker thread, and serves the requests that the replicator

@@ -1,29 +1,29 @@
-import { type LogIndex, type NodeId, type Term, toLogIndex, toTerm } from "../base/index.js";
-import { isActiveActive, isOneRaftGroup } from "../config/config.js";
-import type { Config } from "../config/index.js";
-import { peekIdentity } from "../data-dir/identity.js";
-import { directoriesIn, walDirectory } from "../data-dir/layout.js";
-import { AbortIndex } from "../replication/abort/abort-index.js";
-import { ReplicationError } from "../replication/errors.js";
-import { fenceOf } from "../replication/history/fence.js";
-import { NO_HISTORY_FILE, readHistoryFile } from "../replication/history/history-file.js";
-import type { History } from "../replication/history/index.js";
-import { historyOfLog, lastWriteOf } from "../replication/history/log-history.js";
-import { OutcomeFiles } from "../replication/outcomes/outcome-files.js";
-import { LogError } from "../replication/ports/index.js";
-import { allMembers } from "../replication/raft/core/membership.js";
-import { readRecoveryInfo } from "../replication/raft/force-recovery.js";
+import { type LogIndex, type NodeId, type Term, toLogIndex, toTerm } from "../base/index.ts";
+import { isActiveActive, isOneRaftGroup } from "../config/config.ts";
+import type { Config } from "../config/index.ts";
+import { peekIdentity } from "../data-dir/identity.ts";
+import { directoriesIn, walDirectory } from "../data-dir/layout.ts";
+import { AbortIndex } from "../replication/abort/abort-index.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { fenceOf } from "../replication/history/fence.ts";
+import { NO_HISTORY_FILE, readHistoryFile } from "../replication/history/history-file.ts";
+import type { History } from "../replication/history/index.ts";
+import { historyOfLog, lastWriteOf } from "../replication/history/log-history.ts";
+import { OutcomeFiles } from "../replication/outcomes/outcome-files.ts";
+import { LogError } from "../replication/ports/index.ts";
+import { allMembers } from "../replication/raft/core/membership.ts";
+import { readRecoveryInfo } from "../replication/raft/force-recovery.ts";
 import {
   SALVAGE_DIRECTORY,
   SALVAGE_READ_BYTES,
   type SalvagedEntry,
   SalvageFiles,
-} from "../replication/salvage/salvage-files.js";
-import { SkipList } from "../replication/skip/skip-list.js";
-import { type LogView, readLog } from "../wal/index.js";
-import { findRejected } from "./modes/find-rejected.js";
-import type { NodeSystem } from "./node-system.js";
-import { surveyMembers } from "./survey-members.js";
+} from "../replication/salvage/salvage-files.ts";
+import { SkipList } from "../replication/skip/skip-list.ts";
+import { type LogView, readLog } from "../wal/index.ts";
+import { findRejected } from "./modes/find-rejected.ts";
+import type { NodeSystem } from "./node-system.ts";
+import { surveyMembers } from "./survey-members.ts";
 
 interface StoppedNode {
   readonly config: Config;

@@ -1,21 +1,21 @@
-import type { NodeId } from "../base/index.js";
-import { formatHostPort } from "../config/address.js";
-import type { Config } from "../config/index.js";
-import { callAdminCommand } from "../replication/admin/admin-rpc.js";
-import { ReplicationError } from "../replication/errors.js";
-import { decodeHistory, type History } from "../replication/history/index.js";
-import type { AdminCommand, AdminResult } from "../replication/mode/mode.js";
-import { type PeerConnection, TransportError } from "../replication/ports/index.js";
+import type { NodeId } from "../base/index.ts";
+import { formatHostPort } from "../config/address.ts";
+import type { Config } from "../config/index.ts";
+import { callAdminCommand } from "../replication/admin/admin-rpc.ts";
+import { ReplicationError } from "../replication/errors.ts";
+import { decodeHistory, type History } from "../replication/history/index.ts";
+import type { AdminCommand, AdminResult } from "../replication/mode/mode.ts";
+import { type PeerConnection, TransportError } from "../replication/ports/index.ts";
 import {
   type Seed,
   type SeedFailure,
   type SeedResponse,
   surveySeed,
-} from "../replication/raft/membership/survey.js";
-import { PayloadFields } from "../replication/wire/index.js";
-import { type ClusterPort, type NodeSetup, toPort } from "./modes/node-setup.js";
-import type { NodeSystem } from "./node-system.js";
-import { createCommandTransport } from "./skip/with-members.js";
+} from "../replication/raft/membership/survey.ts";
+import { PayloadFields } from "../replication/wire/index.ts";
+import { type ClusterPort, type NodeSetup, toPort } from "./modes/node-setup.ts";
+import type { NodeSystem } from "./node-system.ts";
+import { createCommandTransport } from "./skip/with-members.ts";
 
 const TIMEOUT_MS = 3_000;
 

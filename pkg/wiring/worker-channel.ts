@@ -1,14 +1,14 @@
 import type { MessagePort, Worker } from "node:worker_threads";
-import type { FromNode, NodeChannel } from "../replication/index.js";
-import type { StateMachine } from "../replication/ports/index.js";
-import type { Cancel, Logger, Timers } from "../runtime/index.js";
-import { type Metrics, noMetrics } from "../runtime/metrics.js";
-import { THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../runtime/node/threads.js";
-import { optionalMembersOf, type WriterPortSource } from "../state-machine/state-machine-port.js";
-import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.js";
-import { type MetricUpdate, recorderOf } from "./forwarding-metrics.js";
-import type { FromWorker, ReplicationSetup, ReplicationWorkerData } from "./worker-messages.js";
+import type { FromNode, NodeChannel } from "../replication/index.ts";
+import type { StateMachine } from "../replication/ports/index.ts";
+import type { Cancel, Logger, Timers } from "../runtime/index.ts";
+import { type Metrics, noMetrics } from "../runtime/metrics.ts";
+import { THREAD_LIMITS, WIDE_THREAD_LIMITS } from "../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../runtime/node/threads.ts";
+import { optionalMembersOf, type WriterPortSource } from "../state-machine/state-machine-port.ts";
+import { isChannelMessage, serveApplicationStateMachine } from "./application-state-machine.ts";
+import { type MetricUpdate, recorderOf } from "./forwarding-metrics.ts";
+import type { FromWorker, ReplicationSetup, ReplicationWorkerData } from "./worker-messages.ts";
 
 /**
  * Startup timeout for a worker's first message (FC-193). It is long because a worker can take

@@ -1,10 +1,10 @@
 import type { MessagePort } from "node:worker_threads";
-import type { FromNode, ReplicationLimits } from "../replication/index.js";
-import type { LogFields, LogLevel } from "../runtime/index.js";
-import type { OptionalMembers } from "../state-machine/state-machine-port.js";
-import type { MetricUpdate } from "./forwarding-metrics.js";
-import type { KindTraits } from "./kinds/state-kind.js";
-import type { NodeSetup } from "./modes/node-setup.js";
+import type { FromNode, ReplicationLimits } from "../replication/index.ts";
+import type { LogFields, LogLevel } from "../runtime/index.ts";
+import type { OptionalMembers } from "../state-machine/state-machine-port.ts";
+import type { MetricUpdate } from "./forwarding-metrics.ts";
+import type { KindTraits } from "./kinds/state-kind.ts";
+import type { NodeSetup } from "./modes/node-setup.ts";
 
 /** The data needed to build a node in another thread. */
 export interface ReplicationSetup {

@@ -2,10 +2,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { stopAll } from "./application/example.js";
-import { measureFootprint } from "./application/footprint.js";
-import { measurePauses } from "./application/pauses.js";
-import { saveResults } from "./support/report.js";
+import { stopAll } from "./application/example.ts";
+import { measureFootprint } from "./application/footprint.ts";
+import { measurePauses } from "./application/pauses.ts";
+import { saveResults } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 3);
 

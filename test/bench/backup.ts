@@ -3,12 +3,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import { openReplicator } from "../../pkg/api/index.js";
-import { encodeOperations } from "../../pkg/storage/index.js";
-import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.js";
-import { HttpLoad } from "./support/http-load.js";
-import { type Environment, startStandalone } from "./support/processes.js";
-import { printTable, saveResults } from "./support/report.js";
+import { openReplicator } from "../../pkg/api/index.ts";
+import { encodeOperations } from "../../pkg/storage/index.ts";
+import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.ts";
+import { HttpLoad } from "./support/http-load.ts";
+import { type Environment, startStandalone } from "./support/processes.ts";
+import { printTable, saveResults } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 5);
 const KEYS = 100_000;

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Page } from "playwright-core";
-import { button, ConsoleBrowser, runStatement, sees } from "../harness/browser.js";
-import { cpuSeconds, startStandalone } from "./support/processes.js";
+import { button, ConsoleBrowser, runStatement, sees } from "../harness/browser.ts";
+import { cpuSeconds, startStandalone } from "./support/processes.ts";
 
 const STARTS = 7;
 /** Long enough for a layout to settle. */

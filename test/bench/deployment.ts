@@ -5,14 +5,14 @@
  * BENCH_INTERVAL_MS is the interval at which each node starts two writes and a read: by default
  * 20 ms. In regions it is 100 ms, and ten times that in the region that is not being restarted.
  */
-import { numberedIds } from "../../cmd/testing/launcher/index.js";
-import { buildReleased } from "../harness/released.js";
-import { KINDS } from "./deployment/kinds.js";
-import { Outcome, type Plan, rollOut, WITNESS } from "./deployment/rollout.js";
-import { etcdPauseMs } from "./failover.js";
-import { selectCases } from "./support/builds.js";
-import { NORNICD } from "./support/processes.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import { numberedIds } from "../../cmd/testing/launcher/index.ts";
+import { buildReleased } from "../harness/released.ts";
+import { KINDS } from "./deployment/kinds.ts";
+import { Outcome, type Plan, rollOut, WITNESS } from "./deployment/rollout.ts";
+import { etcdPauseMs } from "./failover.ts";
+import { selectCases } from "./support/builds.ts";
+import { NORNICD } from "./support/processes.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 10);
 /** The bound on each role's median pause, relative to etcd's pause after SIGKILL. */

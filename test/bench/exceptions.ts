@@ -10,13 +10,13 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { freePorts } from "../../cmd/testing/launcher/index.js";
-import type { Load, Outcome } from "./support/exception-member.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import { freePorts } from "../../cmd/testing/launcher/index.ts";
+import type { Load, Outcome } from "./support/exception-member.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 const SIZES = (process.env.BENCH_RECORDS ?? "10000,100000,300000").split(",").map(Number);
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 60);
-const MEMBER = new URL("./support/exception-member.js", import.meta.url);
+const MEMBER = new URL("./support/exception-member.ts", import.meta.url);
 
 async function measure(load: Load): Promise<Outcome> {
   const folder = mkdtempSync(join(process.env.BENCH_DIR ?? tmpdir(), "nornic-bench-"));

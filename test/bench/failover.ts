@@ -9,10 +9,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Topology } from "../../cmd/testing/launcher/index.js";
-import { startEtcd } from "./support/etcd-cluster.js";
-import { benchCluster, waitFor } from "./support/processes.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import type { Topology } from "../../cmd/testing/launcher/index.ts";
+import { startEtcd } from "./support/etcd-cluster.ts";
+import { benchCluster, waitFor } from "./support/processes.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");

@@ -5,10 +5,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
-import { stopAll } from "./application/example.js";
-import { measureBackup, measureDatabase, measureReplacements } from "./files/changes.js";
-import { activeOf, bytesIn, createMembers, type Member } from "./files/members.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import { stopAll } from "./application/example.ts";
+import { measureBackup, measureDatabase, measureReplacements } from "./files/changes.ts";
+import { activeOf, bytesIn, createMembers, type Member } from "./files/members.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 const CASES = new RegExp(process.env.BENCH_CASES ?? "");
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 15);

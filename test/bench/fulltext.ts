@@ -6,9 +6,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
-import { openGraph } from "../../pkg/api/index.js";
-import { seededRandom } from "../support/index.js";
-import { percentile, printTable, type Row, saveResults } from "./support/report.js";
+import { openGraph } from "../../pkg/api/index.ts";
+import { seededRandom } from "../support/index.ts";
+import { percentile, printTable, type Row, saveResults } from "./support/report.ts";
 
 const DOCUMENTS = Number(process.env.BENCH_DOCUMENTS ?? 100_000);
 const VOCABULARY = 50_000;

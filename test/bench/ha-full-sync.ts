@@ -1,9 +1,9 @@
 import { cpSync, rmSync } from "node:fs";
 import path from "node:path";
-import { type Build, compareBuilds, type Timing, timed } from "./support/builds.js";
-import { openLibrary, pairCluster, standbyLag } from "./support/pair.js";
-import { cpuSeconds, waitFor } from "./support/processes.js";
-import { printTable, saveResults } from "./support/report.js";
+import { type Build, compareBuilds, type Timing, timed } from "./support/builds.ts";
+import { openLibrary, pairCluster, standbyLag } from "./support/pair.ts";
+import { cpuSeconds, waitFor } from "./support/processes.ts";
+import { printTable, saveResults } from "./support/report.ts";
 
 const ENTRIES = Number(process.env.BENCH_ENTRIES ?? 1_000_000);
 const LOAD = { bytes: 64, keys: ENTRIES };

@@ -1,8 +1,8 @@
 import path from "node:path";
-import { closedLoop, interleave, SECONDS, withRatios } from "./support/closed-loop.js";
-import { openLoop } from "./support/open-loop.js";
-import { type Library, openLibrary, openPair, type Pair, standbyLag } from "./support/pair.js";
-import { type Figures, percentile, printTable, saveResults } from "./support/report.js";
+import { closedLoop, interleave, SECONDS, withRatios } from "./support/closed-loop.ts";
+import { openLoop } from "./support/open-loop.ts";
+import { type Library, openLibrary, openPair, type Pair, standbyLag } from "./support/pair.ts";
+import { type Figures, percentile, printTable, saveResults } from "./support/report.ts";
 
 /** A write rate per second that leaves every thread mostly idle. */
 const BELOW_SATURATION = Number(process.env.BENCH_RATE ?? 2_000);

@@ -2,10 +2,10 @@
  * A `semi_sync` pair beside Redis with `appendfsync always` and `WAIT 1`. Both keep a map in memory,
  * and acknowledge a write when the primary has synced it and the standby has received it.
  */
-import { replicatorSubjects } from "./support/members.js";
-import { startRedis } from "./support/redis-pair.js";
-import { printTable, saveResults } from "./support/report.js";
-import { compareInRounds } from "./support/rounds.js";
+import { replicatorSubjects } from "./support/members.ts";
+import { startRedis } from "./support/redis-pair.ts";
+import { printTable, saveResults } from "./support/report.ts";
+import { compareInRounds } from "./support/rounds.ts";
 
 const LOADS = [{ width: 1 }, { width: 64 }, { width: 256 }];
 const PEER = "Redis";

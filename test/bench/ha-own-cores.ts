@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import path from "node:path";
-import { openLoop } from "./support/open-loop.js";
-import { type Library, openLibrary, openPair } from "./support/pair.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import { openLoop } from "./support/open-loop.ts";
+import { type Library, openLibrary, openPair } from "./support/pair.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 /** The rounds are short, because a virtual machine's speed changes within seconds. */
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 42);

@@ -1,8 +1,8 @@
 import path from "node:path";
-import { closedLoop, interleave, withRatios } from "./support/closed-loop.js";
-import { openPair } from "./support/pair.js";
-import { startRedis } from "./support/redis-pair.js";
-import { printTable, type Row, saveResults } from "./support/report.js";
+import { closedLoop, interleave, withRatios } from "./support/closed-loop.ts";
+import { openPair } from "./support/pair.ts";
+import { startRedis } from "./support/redis-pair.ts";
+import { printTable, type Row, saveResults } from "./support/report.ts";
 
 const MODES = ["semi_sync", "sync"] as const;
 const IN_FLIGHT = [1, 64, 256];

@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { benchFullSync } from "./ha-full-sync.js";
-import { benchLatency, benchVerification } from "./ha-latency.js";
-import { benchOwnCores } from "./ha-own-cores.js";
-import { benchWrites } from "./ha-writes.js";
-import { selectCases } from "./support/builds.js";
+import { benchFullSync } from "./ha-full-sync.ts";
+import { benchLatency, benchVerification } from "./ha-latency.ts";
+import { benchOwnCores } from "./ha-own-cores.ts";
+import { benchWrites } from "./ha-writes.ts";
+import { selectCases } from "./support/builds.ts";
 
 /** The primary runs in this process, the standby in a child process. */
 export async function run(): Promise<void> {

@@ -12,9 +12,9 @@ import {
   loopbackAddresses,
   nodeEnvironment,
   spawnServer,
-} from "../../cmd/testing/launcher/index.js";
-import { cpuSeconds, NORNICD, waitFor } from "./support/processes.js";
-import { type Figures, saveResults } from "./support/report.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { cpuSeconds, NORNICD, waitFor } from "./support/processes.ts";
+import { type Figures, saveResults } from "./support/report.ts";
 
 const VOTERS = ["a", "b", "c"];
 const SELECTED = new RegExp(process.env.BENCH_CASES ?? "");

@@ -6,12 +6,12 @@ import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { rmSync } from "node:fs";
 import path from "node:path";
-import { sh } from "../../pkg/base/shell.js";
-import { commandOf, PARTS, type Part, RESULTS } from "./page/parts.js";
-import { run as writePage } from "./page.js";
-import { selectCases } from "./support/builds.js";
-import { findPeer } from "./support/query-engines.js";
-import { isParameter } from "./support/report.js";
+import { sh } from "../../pkg/base/shell.ts";
+import { commandOf, PARTS, type Part, RESULTS } from "./page/parts.ts";
+import { run as writePage } from "./page.ts";
+import { selectCases } from "./support/builds.ts";
+import { findPeer } from "./support/query-engines.ts";
+import { isParameter } from "./support/report.ts";
 
 const FOLDER = process.env.BENCH_RESULTS ?? RESULTS;
 

@@ -1,9 +1,9 @@
 /** Writes the tables and the chart of the manual's benchmark page from the saved results. */
 import { readFileSync, writeFileSync } from "node:fs";
-import { ratioChart } from "./page/chart.js";
-import { RESULTS } from "./page/parts.js";
-import { savedIn } from "./page/saved.js";
-import { BLOCKS, writeRatios } from "./page/tables.js";
+import { ratioChart } from "./page/chart.ts";
+import { RESULTS } from "./page/parts.ts";
+import { savedIn } from "./page/saved.ts";
+import { BLOCKS, writeRatios } from "./page/tables.ts";
 
 const PAGE = "docs/benchmarks.md";
 const BLOCK = /(?<=<!-- results: (\w+) -->\n).*?(?=<!-- end -->)/gs;

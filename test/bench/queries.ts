@@ -17,14 +17,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
-import { PEOPLE_MIN, relationshipCount } from "./support/query-dataset.js";
-import { type EngineSpec, findPeer, PEER_PACKAGES, type Peer } from "./support/query-engines.js";
-import type { Job, Measurement } from "./support/query-process.js";
-import { type EngineResult, figuresOf, problemsOf, resultTable } from "./support/query-report.js";
-import { STATEMENTS } from "./support/query-statements.js";
-import { saveResults } from "./support/report.js";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE } from "../harness/released-files.ts";
+import { PEOPLE_MIN, relationshipCount } from "./support/query-dataset.ts";
+import { type EngineSpec, findPeer, PEER_PACKAGES, type Peer } from "./support/query-engines.ts";
+import type { Job, Measurement } from "./support/query-process.ts";
+import { type EngineResult, figuresOf, problemsOf, resultTable } from "./support/query-report.ts";
+import { STATEMENTS } from "./support/query-statements.ts";
+import { saveResults } from "./support/report.ts";
 
 const CURRENT = "this build";
 /** They share one store. */
@@ -36,9 +36,8 @@ const VARIANTS = [
   { name: "warm+writes", warmsUp: true, writesPerSecond: 200 },
 ];
 const BASELINE = PREVIOUS_RELEASE;
-/** Benchmarks run from `dist/bench/test/bench`. */
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
-const PROGRAM = fileURLToPath(new URL("./support/query-process.js", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
+const PROGRAM = fileURLToPath(new URL("./support/query-process.ts", import.meta.url));
 const SIZES = (process.env.BENCH_PEOPLE ?? "100000").split(",").map(Number);
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 2);
 const TIMEOUT_SECONDS = Number(process.env.BENCH_TIMEOUT_SECONDS ?? 900);
@@ -54,7 +53,7 @@ async function selectEngines(): Promise<EngineSpec[]> {
   const engines: EngineSpec[] = [];
   const current = {
     kind: "library",
-    module: new URL("../../pkg/api/index.js", import.meta.url).href,
+    module: new URL("../../pkg/api/index.ts", import.meta.url).href,
   } as const;
   engines.push(
     ...VARIANTS.filter(({ name }) => ENGINES.test(name)).map((variant) => ({

@@ -1,12 +1,12 @@
 import { mkdirSync, mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.js";
-import { databaseFile } from "../../pkg/data-dir/layout.js";
-import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
-import { closedLoop, interleave } from "./support/closed-loop.js";
-import { benchCluster, type Server, waitFor } from "./support/processes.js";
-import { printTable, saveResults } from "./support/report.js";
+import { createReplicator, loadConfig, type Replicator } from "../../pkg/api/index.ts";
+import { databaseFile } from "../../pkg/data-dir/layout.ts";
+import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.ts";
+import { closedLoop, interleave } from "./support/closed-loop.ts";
+import { benchCluster, type Server, waitFor } from "./support/processes.ts";
+import { printTable, saveResults } from "./support/report.ts";
 
 const IN_FLIGHT = [1, 64, 256, 1024];
 const KEYS = 100_000;

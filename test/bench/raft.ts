@@ -1,12 +1,12 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { benchClusterLibrary } from "./raft-library.js";
-import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.js";
-import { startEtcd } from "./support/etcd-cluster.js";
-import { HttpLoad } from "./support/http-load.js";
-import { benchCluster, cpuSeconds, type Server, waitFor } from "./support/processes.js";
-import { printTable, type Row, saveResults } from "./support/report.js";
+import { benchClusterLibrary } from "./raft-library.ts";
+import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.ts";
+import { startEtcd } from "./support/etcd-cluster.ts";
+import { HttpLoad } from "./support/http-load.ts";
+import { benchCluster, cpuSeconds, type Server, waitFor } from "./support/processes.ts";
+import { printTable, type Row, saveResults } from "./support/report.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const CLIENTS = [1, 64, 256];

@@ -5,12 +5,12 @@
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "@libsql/client";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
-import { Cluster } from "./reads/cluster.js";
-import { type Load, POINT, RANGE, type Rate, runLoad } from "./reads/load.js";
-import { selectCases } from "./support/builds.js";
-import { type Figures, median, saveResults } from "./support/report.js";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE } from "../harness/released-files.ts";
+import { Cluster } from "./reads/cluster.ts";
+import { type Load, POINT, RANGE, type Rate, runLoad } from "./reads/load.ts";
+import { selectCases } from "./support/builds.ts";
+import { type Figures, median, saveResults } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const ms = 1_000 * Number(process.env.BENCH_SECONDS ?? 0.5);

@@ -6,10 +6,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Build, compareBuilds, selectCases, type Timing, timed } from "./support/builds.js";
-import { cpuSeconds, type Server, waitFor } from "./support/processes.js";
-import { regionPair } from "./support/region-pair.js";
-import { printTable, type Row, saveResults } from "./support/report.js";
+import { type Build, compareBuilds, selectCases, type Timing, timed } from "./support/builds.ts";
+import { cpuSeconds, type Server, waitFor } from "./support/processes.ts";
+import { regionPair } from "./support/region-pair.ts";
+import { printTable, type Row, saveResults } from "./support/report.ts";
 
 const NODES = Number(process.env.BENCH_NODES ?? 30_000);
 const NODES_PER_STATEMENT = 400;

@@ -6,9 +6,9 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { cpuSeconds, type LocalCluster, waitFor } from "./support/processes.js";
-import { regionPair } from "./support/region-pair.js";
-import { median } from "./support/report.js";
+import { cpuSeconds, type LocalCluster, waitFor } from "./support/processes.ts";
+import { regionPair } from "./support/region-pair.ts";
+import { median } from "./support/report.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 7);
 const WRITES = 2_000;

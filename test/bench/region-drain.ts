@@ -2,8 +2,8 @@
 
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
-import { LabRegions } from "../chaos/support/lab-regions.js";
-import { RegionWriters } from "../chaos/support/region-writers.js";
+import { LabRegions } from "../chaos/support/lab-regions.ts";
+import { RegionWriters } from "../chaos/support/region-writers.ts";
 
 const BACKLOG = Number(process.env.BENCH_ENTRIES ?? 50_000);
 const SATURATION = { writers: 128, writesPerSecond: Number.POSITIVE_INFINITY, shares: true };

@@ -7,9 +7,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { Pool } from "undici";
-import { sendWrite } from "../chaos/support/http-calls.js";
-import { percentile } from "../chaos/support/leader-kills.js";
-import { RegionsCluster } from "../harness/regions-cluster.js";
+import { sendWrite } from "../chaos/support/http-calls.ts";
+import { percentile } from "../chaos/support/leader-kills.ts";
+import { RegionsCluster } from "../harness/regions-cluster.ts";
 
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 45);
 const ROUND_MS = Number(process.env.BENCH_ROUND_MS ?? 5_000);

@@ -1,12 +1,12 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { type Build, compareBuilds, selectCases, type Timing, timed } from "./support/builds.js";
-import { openLoop } from "./support/open-loop.js";
-import { DEFAULT_LOAD, type Library, openLibrary } from "./support/pair.js";
-import { cpuSeconds, type Server, waitFor } from "./support/processes.js";
-import { openRegion, regionPair, remoteLag } from "./support/region-pair.js";
-import { median, percentile, printTable, type Row, saveResults } from "./support/report.js";
+import { type Build, compareBuilds, selectCases, type Timing, timed } from "./support/builds.ts";
+import { openLoop } from "./support/open-loop.ts";
+import { DEFAULT_LOAD, type Library, openLibrary } from "./support/pair.ts";
+import { cpuSeconds, type Server, waitFor } from "./support/processes.ts";
+import { openRegion, regionPair, remoteLag } from "./support/region-pair.ts";
+import { median, percentile, printTable, type Row, saveResults } from "./support/report.ts";
 
 const ENTRIES = 30_000;
 const ROUNDS = 3;

@@ -4,10 +4,10 @@
  */
 import { spawnSync } from "node:child_process";
 import { join } from "node:path";
-import { selectCases } from "./support/builds.js";
-import { replicatorSubjects, spawnMember, startMembers } from "./support/members.js";
-import { printTable, saveResults } from "./support/report.js";
-import { compareInRounds, type Deployment, IS_COLD } from "./support/rounds.js";
+import { selectCases } from "./support/builds.ts";
+import { replicatorSubjects, spawnMember, startMembers } from "./support/members.ts";
+import { printTable, saveResults } from "./support/report.ts";
+import { compareInRounds, type Deployment, IS_COLD } from "./support/rounds.ts";
 
 const SMALL = [{ width: 1 }, { width: 64 }, { width: 1024 }];
 const ALL = [...SMALL, { width: 16, bytes: 65_536 }];

@@ -5,12 +5,12 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/launcher/index.js";
-import { PostgresProcess } from "../harness/peers/postgres-process.js";
-import { send, startApplication, stopAll } from "./application/example.js";
-import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.js";
-import { benchCluster, waitFor } from "./support/processes.js";
-import { printTable, type Row, saveResults } from "./support/report.js";
+import { freePorts } from "../../cmd/testing/launcher/index.ts";
+import { PostgresProcess } from "../harness/peers/postgres-process.ts";
+import { send, startApplication, stopAll } from "./application/example.ts";
+import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.ts";
+import { benchCluster, waitFor } from "./support/processes.ts";
+import { printTable, type Row, saveResults } from "./support/report.ts";
 
 const APPLICATION = path.resolve("test/bench/requests/application.cjs");
 const UNDER_RUN = [

@@ -1,7 +1,7 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { cpuSeconds, type Server, startStandalone } from "./support/processes.js";
+import { cpuSeconds, type Server, startStandalone } from "./support/processes.ts";
 
 /**
  * Runs each of the largest allowed requests once with default settings, and reports time and peak

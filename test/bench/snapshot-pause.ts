@@ -6,7 +6,7 @@ import { join, resolve } from "node:path";
 import { monitorEventLoopDelay } from "node:perf_hooks";
 import { setTimeout as sleep } from "node:timers/promises";
 import { serialize } from "node:v8";
-import { median } from "./support/report.js";
+import { median } from "./support/report.ts";
 
 const JOBS = 300_000;
 const ROUNDS = 5;
@@ -33,7 +33,7 @@ const DEFINITIONS = {
 };
 
 export async function run(): Promise<void> {
-  const library: typeof import("../../pkg/api/index.js") = await import(
+  const library: typeof import("../../pkg/api/index.ts") = await import(
     resolve("dist/lib/index.js")
   );
   for (const [name, definition] of Object.entries(DEFINITIONS)) {

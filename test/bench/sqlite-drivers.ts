@@ -4,8 +4,8 @@ import { execFileSync } from "node:child_process";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { compare } from "./sqlite.js";
-import { type Figures, median } from "./support/report.js";
+import { compare } from "./sqlite.ts";
+import { type Figures, median } from "./support/report.ts";
 
 const STARTS = 5;
 const CASES = {

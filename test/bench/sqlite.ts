@@ -5,10 +5,10 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { interleave, type Measured } from "./support/closed-loop.js";
-import { spawnMember, startMembers } from "./support/members.js";
-import { type Figures, printTable, saveResults } from "./support/report.js";
+import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import { interleave, type Measured } from "./support/closed-loop.ts";
+import { spawnMember, startMembers } from "./support/members.ts";
+import { type Figures, printTable, saveResults } from "./support/report.ts";
 
 const VOTERS = ["a", "b", "c"];
 /** Each case is `SUBJECT OPERATION, PARAMETER`, and is compared with the cases that it lists. */
@@ -38,7 +38,7 @@ async function request<T>(node: ChildProcess, name: string): Promise<T> {
 async function startCluster(home: string, kind: string): Promise<Subject> {
   const addresses = await loopbackAddresses(VOTERS);
   const nodes = VOTERS.map((id) =>
-    fork(new URL("./support/sqlite-node.js", import.meta.url), [kind], {
+    fork(new URL("./support/sqlite-node.ts", import.meta.url), [kind], {
       serialization: "advanced",
       env: nodeEnvironment(
         { mode: "raft", voters: VOTERS },

@@ -11,18 +11,18 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { createReplicator, loadConfig } from "../../pkg/api/index.js";
-import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.js";
+import { createReplicator, loadConfig } from "../../pkg/api/index.ts";
+import { encodeOperations, openSqliteStorage } from "../../pkg/storage/index.ts";
 import {
   closedLoop,
   interleave,
   type Measured,
   SECONDS,
   withRatios,
-} from "./support/closed-loop.js";
-import { HttpLoad } from "./support/http-load.js";
-import { startStandalone } from "./support/processes.js";
-import { percentile, printTable, saveResults } from "./support/report.js";
+} from "./support/closed-loop.ts";
+import { HttpLoad } from "./support/http-load.ts";
+import { startStandalone } from "./support/processes.ts";
+import { percentile, printTable, saveResults } from "./support/report.ts";
 
 const IN_FLIGHT = [1, 16, 64, 256];
 const KEYS = 100_000;
@@ -88,7 +88,7 @@ async function benchLibrary(directory: string): Promise<void> {
 }
 
 async function startBare() {
-  const child = fork(fileURLToPath(new URL("./support/bare-http.js", import.meta.url)));
+  const child = fork(fileURLToPath(new URL("./support/bare-http.ts", import.meta.url)));
   const port = await new Promise((resolve) => child.once("message", resolve));
   return { url: `http://127.0.0.1:${String(port)}`, child };
 }

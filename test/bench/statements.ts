@@ -2,18 +2,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { PostgresProcess } from "../harness/peers/postgres-process.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import { PostgresProcess } from "../harness/peers/postgres-process.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE } from "../harness/released-files.ts";
 import {
   benchCluster,
   cpuSeconds,
   type Server,
   startStandalone,
   waitFor,
-} from "./support/processes.js";
-import { median } from "./support/report.js";
+} from "./support/processes.ts";
+import { median } from "./support/report.ts";
 import {
   boltWorkload,
   CLIENTS,
@@ -24,14 +24,13 @@ import {
   loadTable,
   sqlWorkload,
   type Workload,
-} from "./support/statement-workloads.js";
+} from "./support/statement-workloads.ts";
 
 const BASELINE = PREVIOUS_RELEASE;
 const CPU_RATIO_MAX = 1.1;
 const ROUNDS = 3;
 const IDS = ["n1", "n2", "n3"];
-/** Benchmarks run from `dist/bench/test/bench`. */
-const ROOT = fileURLToPath(new URL("../../../..", import.meta.url));
+const ROOT = fileURLToPath(new URL("../..", import.meta.url));
 /** A count instead of a duration, so that a busy machine changes neither the work nor the warm-up. */
 const STATEMENTS = CLIENTS * Math.ceil(Number(process.env.BENCH_STATEMENTS ?? 16_000) / CLIENTS);
 /** Selects cases by name. */

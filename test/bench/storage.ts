@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
-import { toLogIndex, toTerm } from "../../pkg/base/index.js";
-import type { Entry } from "../../pkg/replication/ports/index.js";
-import { systemTimers } from "../../pkg/runtime/node/index.js";
+import { toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import type { Entry } from "../../pkg/replication/ports/index.ts";
+import { systemTimers } from "../../pkg/runtime/node/index.ts";
 import {
   encodeOperations,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../pkg/storage/index.js";
-import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.js";
+} from "../../pkg/storage/index.ts";
+import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.ts";
 
 /** Commands per case, scaled so that a case takes about `BENCH_SECONDS`. */
 const COMMANDS = Math.ceil(Number(process.env.BENCH_SECONDS ?? 3) * 64) * 1_024;

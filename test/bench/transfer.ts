@@ -11,17 +11,16 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
-import { writeGraphFiles } from "./support/graph-files.js";
-import { cpuSeconds, type Server, startStandalone } from "./support/processes.js";
-import { relationshipCount } from "./support/query-dataset.js";
+import { writeGraphFiles } from "./support/graph-files.ts";
+import { cpuSeconds, type Server, startStandalone } from "./support/processes.ts";
+import { relationshipCount } from "./support/query-dataset.ts";
 
 const PEOPLE = Number(process.env.BENCH_PEOPLE ?? 100_000);
 const ROUNDS = Number(process.env.BENCH_ROUNDS ?? 1);
 /** `offline-jsonl` imports the export, which unlike the CSV files holds the constraints. */
 const CASES: readonly string[] = ["online", "export", "offline", "offline-jsonl"];
 const SELECTED = process.env.BENCH_CASES?.split(",") ?? CASES;
-/** Benchmarks run from `dist/bench`. */
-const CHECKOUT = fileURLToPath(new URL("../../../..", import.meta.url));
+const CHECKOUT = fileURLToPath(new URL("../..", import.meta.url));
 const PRINT_USAGE = `data:text/javascript,process.on("exit", () => console.error(JSON.stringify(process.resourceUsage())))`;
 
 const programOf = (checkout: string, name: string): string =>

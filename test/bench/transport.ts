@@ -1,14 +1,14 @@
 import { fork } from "node:child_process";
 import { type AddressInfo, createServer, connect as dial } from "node:net";
 import { fileURLToPath } from "node:url";
-import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
-import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
+import { type NodeId, parseNodeId } from "../../pkg/base/index.ts";
+import { noMetrics, silentLogger } from "../../pkg/runtime/index.ts";
 import {
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../pkg/runtime/node/index.js";
+} from "../../pkg/runtime/node/index.ts";
 import {
   createTransport,
   encodeCommand,
@@ -16,9 +16,9 @@ import {
   MessageType,
   type WALBatch,
   writeFrameHeader,
-} from "../../pkg/transport/index.js";
-import { sendWALBatch } from "../support/nornicdb-calls.js";
-import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.js";
+} from "../../pkg/transport/index.ts";
+import { sendWALBatch } from "../support/nornicdb-calls.ts";
+import { cpuSampler, percentile, printTable, type Row, saveResults } from "./support/report.ts";
 
 const SECONDS = Number(process.env.BENCH_SECONDS ?? 3);
 const ROLE = "NORNIC_TRANSPORT_BENCH_ROLE";

@@ -1,10 +1,10 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.js";
-import { HttpLoad } from "./support/http-load.js";
-import { startStandalone } from "./support/processes.js";
-import { printTable, saveResults } from "./support/report.js";
+import { closedLoop, interleave, type Measured, withRatios } from "./support/closed-loop.ts";
+import { HttpLoad } from "./support/http-load.ts";
+import { startStandalone } from "./support/processes.ts";
+import { printTable, saveResults } from "./support/report.ts";
 
 const CONNECTIONS = 16;
 const CONFIGURED = "root:configured-password";

@@ -11,9 +11,9 @@ import { createRequire } from "node:module";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
-import { openGraph } from "../../pkg/api/index.js";
-import { compareBuilds, selectCases, timed } from "./support/builds.js";
-import { median, percentile, printTable, type Row, saveResults } from "./support/report.js";
+import { openGraph } from "../../pkg/api/index.ts";
+import { compareBuilds, selectCases, timed } from "./support/builds.ts";
+import { median, percentile, printTable, type Row, saveResults } from "./support/report.ts";
 
 const COUNT = Number(process.env.BENCH_VECTORS ?? 100_000);
 const DIMENSIONS = Number(process.env.BENCH_DIMENSIONS ?? 768);

@@ -6,8 +6,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join, resolve } from "node:path";
-import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { silentLogger } from "../../pkg/runtime/index.js";
+import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import { silentLogger } from "../../pkg/runtime/index.ts";
 
 const RECORDS = Number(process.env.BENCH_RECORDS ?? 1_000_000);
 const BATCH = 10_000;
@@ -31,7 +31,7 @@ function threadCpuMs(): number {
 }
 
 export async function run(): Promise<void> {
-  const library: typeof import("../../pkg/api/index.js") = await import(
+  const library: typeof import("../../pkg/api/index.ts") = await import(
     resolve("dist/lib/index.js")
   );
   const home = mkdtempSync(join(tmpdir(), "verification-pause-"));

@@ -1,11 +1,11 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type LogIndex, type Term, toTerm } from "../../pkg/base/index.js";
-import type { Entry } from "../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
-import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.js";
-import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.js";
+import { type LogIndex, type Term, toTerm } from "../../pkg/base/index.ts";
+import type { Entry } from "../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../pkg/runtime/index.ts";
+import { nodeFileSystem, systemClock } from "../../pkg/runtime/node/index.ts";
+import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.ts";
 import {
   cpuSampler,
   median,
@@ -13,7 +13,7 @@ import {
   printTable,
   type Row,
   saveResults,
-} from "./support/report.js";
+} from "./support/report.ts";
 
 const PAYLOAD_BYTES = 256;
 const RECORD_BYTES = PAYLOAD_BYTES + 32;

@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { BOLT, checkSum, driverAt, driverOf, Writers } from "./support/application.js";
-import { CLIENTS, contend } from "./support/contended-work.js";
-import { ChaosPair } from "./support/ha-pair.js";
-import { ChaosCluster } from "./support/raft-cluster.js";
+import { BOLT, checkSum, driverAt, driverOf, Writers } from "./support/application.ts";
+import { CLIENTS, contend } from "./support/contended-work.ts";
+import { ChaosPair } from "./support/ha-pair.ts";
+import { ChaosCluster } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const WRITERS = Number(process.env.CHAOS_CLIENTS ?? 32);

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { HOUR_MS, SteadyLoad } from "../simulation/backup/steady-load.js";
+import { HOUR_MS, SteadyLoad } from "../simulation/backup/steady-load.ts";
 
 const HOURS = Number(process.env.CHAOS_HOURS ?? 168);
 const TERM_HOURS = 4;

@@ -1,10 +1,10 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { MODES } from "../../pkg/replication/index.js";
-import { runProcessRounds } from "../harness/backup-rounds.js";
-import { runFaultyRestores } from "../harness/faulty-restores.js";
-import { SeaweedProcess } from "../harness/peers/seaweed-process.js";
-import { requires } from "../harness/prerequisites.js";
-import { buildReleased } from "../harness/released.js";
+import { MODES } from "../../pkg/replication/index.ts";
+import { runProcessRounds } from "../harness/backup-rounds.ts";
+import { runFaultyRestores } from "../harness/faulty-restores.ts";
+import { SeaweedProcess } from "../harness/peers/seaweed-process.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { buildReleased } from "../harness/released.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 5);
 

@@ -9,19 +9,19 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "@libsql/client/http";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { NORNICD, ROOT } from "../harness/nornicd.js";
-import { NODE_PORT } from "../harness/peers/lab-proxies.js";
-import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/until.js";
-import { startWriters, type Writer } from "./support/client-writers.js";
+import { NORNICD, ROOT } from "../harness/nornicd.ts";
+import { NODE_PORT } from "../harness/peers/lab-proxies.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { until } from "../harness/until.ts";
+import { startWriters, type Writer } from "./support/client-writers.ts";
 import {
   BOLT_RECEIVE_TIMEOUT,
   CLIENTS,
   CREDENTIALS,
   FAILURES,
-} from "./support/documented-clients.js";
-import { NetworkLab } from "./support/network-lab.js";
-import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.js";
+} from "./support/documented-clients.ts";
+import { NetworkLab } from "./support/network-lab.ts";
+import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const RECOVERY_MS = 10_000;

@@ -1,19 +1,19 @@
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { expect, it } from "vitest";
-import type { Procedure } from "../../pkg/database/cypher/index.js";
-import { BoltServer, QuerySessions } from "../../pkg/database/frontend/bolt/index.js";
-import { Authenticator } from "../../pkg/database/service/index.js";
-import { toBookmark } from "../../pkg/replication/bookmark.js";
-import { silentLogger } from "../../pkg/runtime/index.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
-import { ROOT } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { readScenarios, runScenario } from "../support/cypher/tck-scenarios.js";
-import { openQueryFixture } from "../support/query-fixture.js";
-import { graphOf } from "./support/driver-graph.js";
+import type { Procedure } from "../../pkg/database/cypher/index.ts";
+import { BoltServer, QuerySessions } from "../../pkg/database/frontend/bolt/index.ts";
+import { Authenticator } from "../../pkg/database/service/index.ts";
+import { toBookmark } from "../../pkg/replication/bookmark.ts";
+import { silentLogger } from "../../pkg/runtime/index.ts";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/index.ts";
+import { ROOT } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { readScenarios, runScenario } from "../support/cypher/tck-scenarios.ts";
+import { openQueryFixture } from "../support/query-fixture.ts";
+import { graphOf } from "./support/driver-graph.ts";
 
-type Testing = typeof import("../../cmd/testing/index.js");
+type Testing = typeof import("../../cmd/testing/index.ts");
 
 it(
   "openCypher's scenarios pass through Neo4j's driver as they do in process",

@@ -2,10 +2,10 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { mayOtherNodeServe } from "../../pkg/replication/errors.js";
-import { bundleUrl, NORNICCTL } from "../harness/nornicd.js";
-import { until } from "../harness/until.js";
-import { Members, type MembersMode } from "./support/members.js";
+import { mayOtherNodeServe } from "../../pkg/replication/errors.ts";
+import { bundleUrl, NORNICCTL } from "../harness/nornicd.ts";
+import { until } from "../harness/until.ts";
+import { Members, type MembersMode } from "./support/members.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const RECORDS = 100_000;

@@ -5,13 +5,13 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { loopVolume, memoryVolume } from "../harness/faults/volumes.js";
-import { startNornicd } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.js";
-import { ChaosPair } from "./support/ha-pair.js";
-import { sendWrite } from "./support/http-calls.js";
-import type { RaftNode } from "./support/raft-cluster.js";
+import { loopVolume, memoryVolume } from "../harness/faults/volumes.ts";
+import { startNornicd } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.ts";
+import { ChaosPair } from "./support/ha-pair.ts";
+import { sendWrite } from "./support/http-calls.ts";
+import type { RaftNode } from "./support/raft-cluster.ts";
 
 const MIB = 1024 * 1024;
 

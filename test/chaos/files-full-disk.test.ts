@@ -1,13 +1,13 @@
 import { mkdirSync, readdirSync, rmSync, statfsSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { memoryVolume } from "../harness/faults/volumes.js";
-import { NORNICCTL } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { LEDGER, Machine, nextWriter, POLLS } from "../harness/supervised.js";
-import { until } from "../harness/until.js";
-import { checkUploads, UPLOADS } from "../harness/uploads.js";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { memoryVolume } from "../harness/faults/volumes.ts";
+import { NORNICCTL } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { LEDGER, Machine, nextWriter, POLLS } from "../harness/supervised.ts";
+import { until } from "../harness/until.ts";
+import { checkUploads, UPLOADS } from "../harness/uploads.ts";
 
 function fill(directory: string): () => void {
   const file = path.join(directory, "filler");

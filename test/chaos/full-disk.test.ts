@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { fullDiskLoop } from "../harness/faults/full-disk.js";
-import { requires } from "../harness/prerequisites.js";
+import { fullDiskLoop } from "../harness/faults/full-disk.ts";
+import { requires } from "../harness/prerequisites.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
 /** The change stream retains deleted data, and would eventually fill a small volume by itself. */

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { Acknowledgements } from "./support/acknowledgements.js";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { ChaosPair, FAST_PAIR } from "./support/ha-pair.js";
-import { firstEntryOf, killAtAck, notSalvaged, promoted } from "./support/primary-kills.js";
+import { Acknowledgements } from "./support/acknowledgements.ts";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { ChaosPair, FAST_PAIR } from "./support/ha-pair.ts";
+import { firstEntryOf, killAtAck, notSalvaged, promoted } from "./support/primary-kills.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 20);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { ChaosPair, FAST_PAIR, skipWithoutArbiter } from "./support/ha-pair.js";
-import { percentile } from "./support/leader-kills.js";
-import { losePrimaries, lossesText } from "./support/primary-kills.js";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { ChaosPair, FAST_PAIR, skipWithoutArbiter } from "./support/ha-pair.ts";
+import { percentile } from "./support/leader-kills.ts";
+import { losePrimaries, lossesText } from "./support/primary-kills.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);

@@ -1,14 +1,14 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { Acknowledgements } from "./support/acknowledgements.js";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { ChaosPair, type ChaosPairOptions } from "./support/ha-pair.js";
-import { sendRead, sendWrite } from "./support/http-calls.js";
-import { NetworkLab } from "./support/network-lab.js";
-import type { RaftNode } from "./support/raft-cluster.js";
-import { salvagedOn } from "./support/salvaged.js";
+import { requires } from "../harness/prerequisites.ts";
+import { Acknowledgements } from "./support/acknowledgements.ts";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { ChaosPair, type ChaosPairOptions } from "./support/ha-pair.ts";
+import { sendRead, sendWrite } from "./support/http-calls.ts";
+import { NetworkLab } from "./support/network-lab.ts";
+import type { RaftNode } from "./support/raft-cluster.ts";
+import { salvagedOn } from "./support/salvaged.ts";
 
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 16);
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 6_000);

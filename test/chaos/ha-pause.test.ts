@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { Acknowledgements } from "./support/acknowledgements.js";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { ChaosPair, type ChaosPairOptions, skipWithoutArbiter } from "./support/ha-pair.js";
-import { type ReadReply, sendRead, sendWrite, type WriteReply } from "./support/http-calls.js";
-import type { RaftNode } from "./support/raft-cluster.js";
-import { salvagedOn } from "./support/salvaged.js";
+import { Acknowledgements } from "./support/acknowledgements.ts";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { ChaosPair, type ChaosPairOptions, skipWithoutArbiter } from "./support/ha-pair.ts";
+import { type ReadReply, sendRead, sendWrite, type WriteReply } from "./support/http-calls.ts";
+import type { RaftNode } from "./support/raft-cluster.ts";
+import { salvagedOn } from "./support/salvaged.ts";
 
 const ROUNDS = Number(process.env.CHAOS_PAUSES ?? 20);
 const KEYS = 8;

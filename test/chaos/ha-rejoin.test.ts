@@ -3,18 +3,18 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { memoryVolume } from "../harness/faults/volumes.js";
-import { requires } from "../harness/prerequisites.js";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
+import { memoryVolume } from "../harness/faults/volumes.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
 import {
   ChaosPair,
   type ChaosPairOptions,
   FAST_PAIR,
   skipWithoutArbiter,
-} from "./support/ha-pair.js";
-import { killAtAck, promoted, salvagedRequestIds } from "./support/primary-kills.js";
-import type { RaftNode } from "./support/raft-cluster.js";
+} from "./support/ha-pair.ts";
+import { killAtAck, promoted, salvagedRequestIds } from "./support/primary-kills.ts";
+import type { RaftNode } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 10);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 32);

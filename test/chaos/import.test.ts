@@ -5,12 +5,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { writeGraphFiles } from "../bench/support/graph-files.js";
-import { NORNICCTL } from "../harness/nornicd.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
-import { until } from "../harness/until.js";
-import { run } from "../support/nornicctl.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import { writeGraphFiles } from "../bench/support/graph-files.ts";
+import { NORNICCTL } from "../harness/nornicd.ts";
+import { RaftCluster } from "../harness/raft-cluster.ts";
+import { until } from "../harness/until.ts";
+import { run } from "../support/nornicctl.ts";
 
 const PEOPLE = Number(process.env.CHAOS_PEOPLE ?? 50_000);
 const IDS = ["n1", "n2", "n3"];

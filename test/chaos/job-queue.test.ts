@@ -7,12 +7,12 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { ConsoleBrowser, sees } from "../harness/browser.js";
-import { type Environment, FAST_RECONNECT } from "../harness/embedded-cluster.js";
-import { ROOT } from "../harness/nornicd.js";
-import { runNode } from "../harness/run-program.js";
-import { untilSucceeds } from "../harness/until.js";
+import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import { ConsoleBrowser, sees } from "../harness/browser.ts";
+import { type Environment, FAST_RECONNECT } from "../harness/embedded-cluster.ts";
+import { ROOT } from "../harness/nornicd.ts";
+import { runNode } from "../harness/run-program.ts";
+import { untilSucceeds } from "../harness/until.ts";
 
 const app = mkdtempSync(path.join(tmpdir(), "job-queue-"));
 const installed = path.join(app, "node_modules/nornic-replication");
@@ -37,15 +37,16 @@ afterAll(() => rmSync(app, { recursive: true, force: true }));
 type Json = any;
 
 class Process {
+  readonly id: string;
+  readonly env: Environment;
   /** What the watcher printed, for each start. */
   readonly streams: Json[][] = [];
   child!: ChildProcess;
   #exited: Promise<unknown> | undefined;
 
-  constructor(
-    readonly id: string,
-    readonly env: Environment,
-  ) {
+  constructor(id: string, env: Environment) {
+    this.id = id;
+    this.env = env;
     onTestFinished(() => this.stop("SIGKILL"));
   }
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { writeKillAndCount } from "../harness/workloads/key-value-run.js";
+import { writeKillAndCount } from "../harness/workloads/key-value-run.ts";
 
 const WRITES = Number(process.env.CHAOS_WRITES ?? 1_000_000);
 const ROUNDS = 50;

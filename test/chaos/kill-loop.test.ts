@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { killLoop } from "../harness/faults/kill-loop.js";
+import { killLoop } from "../harness/faults/kill-loop.ts";
 
 const KILLS = Number(process.env.CHAOS_KILLS ?? 300);
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-kill-"));

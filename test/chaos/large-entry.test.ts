@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
 import { describe, expect, it } from "vitest";
-import { bundleUrl } from "../harness/nornicd.js";
-import { Members } from "./support/members.js";
+import { bundleUrl } from "../harness/nornicd.ts";
+import { Members } from "./support/members.ts";
 
 const support = (name: string) => fileURLToPath(new URL(`./support/${name}`, import.meta.url));
 /** The limit of a command, less its envelope. */

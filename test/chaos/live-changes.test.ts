@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
+import { requires } from "../harness/prerequisites.ts";
+import { KINDS, LiveChanges } from "../harness/runbooks/live-changes.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 /** Clients per group of replicas. */

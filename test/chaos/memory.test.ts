@@ -7,11 +7,11 @@ import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import type pg from "pg";
 import { afterAll, afterEach, beforeAll, expect, it } from "vitest";
-import { CASES, LARGE_NODES, putLargeNode } from "../bench/sizes.js";
-import { type HttpResponse, httpRequest } from "../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../harness/query-clients.js";
-import { createMemoryCgroup, type MemoryCgroup } from "./support/memory-cgroup.js";
+import { CASES, LARGE_NODES, putLargeNode } from "../bench/sizes.ts";
+import { type HttpResponse, httpRequest } from "../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../harness/nornicd.ts";
+import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../harness/query-clients.ts";
+import { createMemoryCgroup, type MemoryCgroup } from "./support/memory-cgroup.ts";
 
 const MIB = 1024 * 1024;
 const BUDGET_BYTES = 512 * MIB;

@@ -4,9 +4,9 @@ import { execFileSync } from "node:child_process";
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { it } from "vitest";
-import { ROOT } from "../harness/nornicd.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
-import { checkOrms, ormProject } from "../support/sqlite/orm-clients.js";
+import { ROOT } from "../harness/nornicd.ts";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
+import { checkOrms, ormProject } from "../support/sqlite/orm-clients.ts";
 
 const PACKAGES = ["prisma", "@prisma/client", "@prisma/adapter-better-sqlite3"];
 const SCHEMA = `generator client {

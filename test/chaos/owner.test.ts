@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { twoContainersLoop } from "../harness/faults/containers.js";
-import { requires } from "../harness/prerequisites.js";
+import { twoContainersLoop } from "../harness/faults/containers.ts";
+import { requires } from "../harness/prerequisites.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 100);
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));

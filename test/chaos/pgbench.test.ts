@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { ChaosCluster } from "./support/raft-cluster.js";
+import { requires } from "../harness/prerequisites.ts";
+import { ChaosCluster } from "./support/raft-cluster.ts";
 
 const run = promisify(execFile);
 

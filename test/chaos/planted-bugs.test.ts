@@ -1,17 +1,17 @@
 import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../harness/access.js";
-import { NORNICD, ROOT } from "../harness/nornicd.js";
-import { PostgresProcess } from "../harness/peers/postgres-process.js";
-import { bundle } from "../harness/released.js";
-import { checkSchedule } from "../support/schedules/check.js";
-import { ClusterDatabase } from "../support/schedules/cluster-database.js";
-import { LockModel } from "../support/schedules/lock-model.js";
-import { selectSchedules } from "../support/schedules/options.js";
-import { BUGS, type Bug } from "../support/schedules/planted-bugs.js";
-import { PostgresDatabase } from "../support/schedules/postgres-database.js";
-import type { Database, Language } from "../support/schedules/schedule.js";
+import { testDirectory } from "../harness/access.ts";
+import { NORNICD, ROOT } from "../harness/nornicd.ts";
+import { PostgresProcess } from "../harness/peers/postgres-process.ts";
+import { bundle } from "../harness/released.ts";
+import { checkSchedule } from "../support/schedules/check.ts";
+import { ClusterDatabase } from "../support/schedules/cluster-database.ts";
+import { LockModel } from "../support/schedules/lock-model.ts";
+import { selectSchedules } from "../support/schedules/options.ts";
+import { BUGS, type Bug } from "../support/schedules/planted-bugs.ts";
+import { PostgresDatabase } from "../support/schedules/postgres-database.ts";
+import type { Database, Language } from "../support/schedules/schedule.ts";
 
 const SCHEDULES_MAX = 300;
 

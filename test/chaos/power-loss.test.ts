@@ -1,10 +1,10 @@
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { cutPower, loopVolume } from "../harness/faults/volumes.js";
-import { startNornicd } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.js";
+import { cutPower, loopVolume } from "../harness/faults/volumes.ts";
+import { startNornicd } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { checkPairs, PairWriters, verifyDigest } from "../harness/workloads/pair-writers.ts";
 
 const CUTS = Number(process.env.CHAOS_CUTS ?? 10);
 

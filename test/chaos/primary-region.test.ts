@@ -1,14 +1,14 @@
 /** Regional failovers under load, with the steps of `docs/guides/primary-region.md`. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { until } from "../harness/until.js";
-import { type AcknowledgedWrite, Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { readNodes, sendRead, sendWrite } from "./support/http-calls.js";
-import { LabSites } from "./support/lab-sites.js";
-import type { RaftNode } from "./support/raft-cluster.js";
-import { salvagedOn } from "./support/salvaged.js";
+import { requires } from "../harness/prerequisites.ts";
+import { until } from "../harness/until.ts";
+import { type AcknowledgedWrite, Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { readNodes, sendRead, sendWrite } from "./support/http-calls.ts";
+import { LabSites } from "./support/lab-sites.ts";
+import type { RaftNode } from "./support/raft-cluster.ts";
+import { salvagedOn } from "./support/salvaged.ts";
 
 /** The writes that each phase waits for. */
 const WRITES = 40;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { Clients } from "./support/clients.js";
-import { FAST_ELECTIONS } from "./support/fast-elections.js";
-import { finalCheck } from "./support/final-check.js";
-import { loseLeaders, percentile, spread } from "./support/leader-kills.js";
-import { ChaosCluster } from "./support/raft-cluster.js";
+import { Clients } from "./support/clients.ts";
+import { FAST_ELECTIONS } from "./support/fast-elections.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { loseLeaders, percentile, spread } from "./support/leader-kills.ts";
+import { ChaosCluster } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 50);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.ts";
 
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 24);
 const CALM_MS = 4_000;

@@ -1,11 +1,11 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { sendRead, sendWrite } from "./support/http-calls.js";
-import { NetworkLab } from "./support/network-lab.js";
-import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+import { requires } from "../harness/prerequisites.ts";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { sendRead, sendWrite } from "./support/http-calls.ts";
+import { NetworkLab } from "./support/network-lab.ts";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.ts";
 
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 24);
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 6_000);

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { Clients } from "./support/clients.js";
-import { FAST_ELECTIONS } from "./support/fast-elections.js";
-import { finalCheck } from "./support/final-check.js";
-import { type ReadReply, sendRead, sendWrite } from "./support/http-calls.js";
-import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+import { Clients } from "./support/clients.ts";
+import { FAST_ELECTIONS } from "./support/fast-elections.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { type ReadReply, sendRead, sendWrite } from "./support/http-calls.ts";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_PAUSES ?? 200);
 const LONG_ROUNDS = Number(process.env.CHAOS_LONG_PAUSES ?? Math.ceil(ROUNDS / 40));

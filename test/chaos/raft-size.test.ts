@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { Clients } from "./support/clients.js";
-import { finalCheck } from "./support/final-check.js";
-import { spread } from "./support/leader-kills.js";
-import { ChaosCluster } from "./support/raft-cluster.js";
+import { Clients } from "./support/clients.ts";
+import { finalCheck } from "./support/final-check.ts";
+import { spread } from "./support/leader-kills.ts";
+import { ChaosCluster } from "./support/raft-cluster.ts";
 
 const WRITES = Number(process.env.CHAOS_WRITES ?? 100_000);
 const CLIENTS = Number(process.env.CHAOS_CLIENTS ?? 64);

@@ -1,11 +1,11 @@
 import { availableParallelism } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { afterAll, expect, it } from "vitest";
-import { type Environment, numberedIds, type Topology } from "../../cmd/testing/launcher/index.js";
-import { type Figures, saveResults } from "../bench/support/report.js";
-import { until, untilSucceeds } from "../harness/until.js";
-import { percentile } from "./support/leader-kills.js";
-import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.js";
+import { type Environment, numberedIds, type Topology } from "../../cmd/testing/launcher/index.ts";
+import { type Figures, saveResults } from "../bench/support/report.ts";
+import { until, untilSucceeds } from "../harness/until.ts";
+import { percentile } from "./support/leader-kills.ts";
+import { createNodes, destroyNodes, type RaftNode } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 5);
 const WRITERS = 16;
@@ -70,13 +70,15 @@ const CASES: readonly Case[] = [
 
 /** Clients that create nodes, and switch to another server after any failure. */
 class Writers {
+  targets: readonly RaftNode[];
   readonly acknowledged: { readonly id: string; readonly sentMs: number }[] = [];
   /** The latest send time among the acknowledged writes. */
   lastSentMs = 0;
   #isStopped = false;
   readonly #running: Promise<unknown>;
 
-  constructor(public targets: readonly RaftNode[]) {
+  constructor(targets: readonly RaftNode[]) {
+    this.targets = targets;
     this.#running = Promise.all(Array.from({ length: WRITERS }, (_, at) => this.#run(at)));
   }
 

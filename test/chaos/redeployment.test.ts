@@ -1,9 +1,9 @@
 import { it, onTestFinished } from "vitest";
-import { Service } from "../guarantees/cases/redeployment.js";
-import { defined } from "../guarantees/drivers/defined.js";
-import { graph } from "../guarantees/drivers/graph.js";
-import { sqlite } from "../guarantees/drivers/sqlite.js";
-import { Cluster } from "../guarantees/harness/cluster.js";
+import { Service } from "../guarantees/cases/redeployment.ts";
+import { defined } from "../guarantees/drivers/defined.ts";
+import { graph } from "../guarantees/drivers/graph.ts";
+import { sqlite } from "../guarantees/drivers/sqlite.ts";
+import { Cluster } from "../guarantees/harness/cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 20);
 

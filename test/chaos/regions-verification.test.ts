@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { RegionsCluster } from "../harness/regions-cluster.js";
-import { type SeededRandom, seededRandom } from "../support/index.js";
+import { RegionsCluster } from "../harness/regions-cluster.ts";
+import { type SeededRandom, seededRandom } from "../support/index.ts";
 
 const DURATION_MS = Number(process.env.CHAOS_MINUTES ?? 10) * 60_000;
 const PAUSE_MS = 50;

@@ -1,7 +1,7 @@
 import { createHash } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
+import { requires } from "../harness/prerequisites.ts";
 import {
   type LabRegion,
   LabRegions,
@@ -9,8 +9,8 @@ import {
   listedConflicts,
   type ShownNode,
   shownNodes,
-} from "./support/lab-regions.js";
-import { RegionWriters } from "./support/region-writers.js";
+} from "./support/lab-regions.ts";
+import { RegionWriters } from "./support/region-writers.ts";
 
 const CUT_MS = Number(process.env.CHAOS_CUT_MS ?? 60_000);
 /** Warm-up with a healthy link before the partition, because newly started processes are slower. */

@@ -3,11 +3,11 @@
 import { mkdirSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { mountAt } from "../harness/faults/volumes.js";
-import { requires } from "../harness/prerequisites.js";
-import { RECORDS, RecordClients } from "../harness/record-clients.js";
-import type { Machine } from "../harness/supervised.js";
-import { labMachines } from "./support/lab-machines.js";
+import { mountAt } from "../harness/faults/volumes.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { RECORDS, RecordClients } from "../harness/record-clients.ts";
+import type { Machine } from "../harness/supervised.ts";
+import { labMachines } from "./support/lab-machines.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 3);
 const PORT = 8080;

@@ -8,9 +8,9 @@ import {
   corruptStandalone,
   makeStore,
   type Outcome,
-} from "../harness/faults/corruption.js";
-import { httpRequest } from "../harness/http-request.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
+} from "../harness/faults/corruption.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { RaftCluster } from "../harness/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 60);
 const FIRST = Number(process.env.CHAOS_SEED ?? 1);

@@ -5,17 +5,17 @@ import { setTimeout as sleep } from "node:timers/promises";
 import type { Driver } from "neo4j-driver";
 import type pg from "pg";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
+import { httpRequest } from "../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
 import {
   connectBolt,
   connectSql,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../harness/query-clients.js";
-import { until } from "../harness/until.js";
+} from "../harness/query-clients.ts";
+import { until } from "../harness/until.ts";
 
 const ANSWER_MS_MAX = 1_000;
 const STOP_MS_MAX = 2_000;

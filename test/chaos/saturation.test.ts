@@ -7,10 +7,10 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
-import { HttpLoad } from "../bench/support/http-load.js";
-import { RegionProxy } from "../harness/faults/region-proxy.js";
-import { NORNICD } from "../harness/nornicd.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { HttpLoad } from "../bench/support/http-load.ts";
+import { RegionProxy } from "../harness/faults/region-proxy.ts";
+import { NORNICD } from "../harness/nornicd.ts";
 
 const DURATION_MS = 60_000 * Number(process.env.CHAOS_MINUTES ?? 10);
 const IDS = ["n1", "n2", "n3"];

@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type pg from "pg";
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { requires } from "../harness/prerequisites.js";
+import { requires } from "../harness/prerequisites.ts";
 import {
   connectBolt,
   connectSql,
@@ -9,17 +9,17 @@ import {
   QUERY_LISTENERS,
   type QueryPorts,
   runCypher,
-} from "../harness/query-clients.js";
-import { until } from "../harness/until.js";
-import { checkListAppend, type Verdict } from "../support/serializability/list-append.js";
+} from "../harness/query-clients.ts";
+import { until } from "../harness/until.ts";
+import { checkListAppend, type Verdict } from "../support/serializability/list-append.ts";
 import {
   boltLists,
   type ConnectLists,
   ListAppendClients,
   sqlLists,
-} from "./support/list-append-clients.js";
-import { NetworkLab } from "./support/network-lab.js";
-import { ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+} from "./support/list-append-clients.ts";
+import { NetworkLab } from "./support/network-lab.ts";
+import { ChaosCluster, type RaftNode } from "./support/raft-cluster.ts";
 
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 2);
 const KEYS = 24;

@@ -3,16 +3,16 @@
 import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { saveResults } from "../bench/support/report.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { requires } from "../harness/prerequisites.js";
-import { RECORDS, RecordClients } from "../harness/record-clients.js";
-import { Server } from "../harness/served.js";
-import { POLLS } from "../harness/supervised.js";
-import { until } from "../harness/until.js";
-import { seededRandom } from "../support/index.js";
-import { bytesUnder } from "./support/raft-cluster.js";
-import { MIB, MINUTES, OUTAGE_MS, Soak, STEADY, TIMEOUT_MS } from "./support/soak.js";
+import { saveResults } from "../bench/support/report.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { RECORDS, RecordClients } from "../harness/record-clients.ts";
+import { Server } from "../harness/served.ts";
+import { POLLS } from "../harness/supervised.ts";
+import { until } from "../harness/until.ts";
+import { seededRandom } from "../support/index.ts";
+import { bytesUnder } from "./support/raft-cluster.ts";
+import { MIB, MINUTES, OUTAGE_MS, Soak, STEADY, TIMEOUT_MS } from "./support/soak.ts";
 
 /** The longest pause of a client between two requests. */
 const PAUSE_MS = Number(process.env.CHAOS_PAUSE_MS ?? 200);

@@ -1,11 +1,11 @@
 import { readdirSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
-import { type SeededRandom, seededRandom } from "../support/index.js";
-import { verify } from "./support/final-check.js";
-import { ChaosPair, type SyncMode } from "./support/ha-pair.js";
-import { bytesUnder, ChaosCluster, type RaftNode } from "./support/raft-cluster.js";
+import { STORAGE_LIMITS } from "../../pkg/storage/limits.ts";
+import { type SeededRandom, seededRandom } from "../support/index.ts";
+import { verify } from "./support/final-check.ts";
+import { ChaosPair, type SyncMode } from "./support/ha-pair.ts";
+import { bytesUnder, ChaosCluster, type RaftNode } from "./support/raft-cluster.ts";
 import {
   fileMib,
   MIB,
@@ -15,8 +15,8 @@ import {
   Soak,
   STEADY,
   TIMEOUT_MS,
-} from "./support/soak.js";
-import { SoakClients } from "./support/soak-clients.js";
+} from "./support/soak.ts";
+import { SoakClients } from "./support/soak-clients.ts";
 
 /** Selects a pair with a witness, instead of Raft. */
 const SYNC_MODE = process.env.CHAOS_SYNC_MODE as SyncMode | undefined;

@@ -1,17 +1,17 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { FAST_RECONNECT } from "../harness/embedded-cluster.js";
-import { RegionProxy } from "../harness/faults/region-proxy.js";
-import { untilPeersFollow } from "../harness/readiness.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
-import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.js";
+import { freePorts, nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import { FAST_RECONNECT } from "../harness/embedded-cluster.ts";
+import { RegionProxy } from "../harness/faults/region-proxy.ts";
+import { untilPeersFollow } from "../harness/readiness.ts";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
+import { callAny, leaderOf, SqliteProcess } from "../support/sqlite/node-process.ts";
 import {
   type Client,
   HISTORY_MIGRATIONS,
   TransactionHistory,
-} from "../support/sqlite/transaction-history.js";
-import { contentOf } from "../support/sqlite/workload.js";
+} from "../support/sqlite/transaction-history.ts";
+import { contentOf } from "../support/sqlite/workload.ts";
 
 const TRANSACTIONS = Number(process.env.CHAOS_TRANSACTIONS ?? 20_000);
 const ROUNDS = Number(process.env.CHAOS_ROUNDS ?? 18);

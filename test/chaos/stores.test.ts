@@ -1,6 +1,6 @@
 import { it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { STYLES, surviveInCluster } from "../harness/store-kills.js";
+import { requires } from "../harness/prerequisites.ts";
+import { STYLES, surviveInCluster } from "../harness/store-kills.ts";
 
 // The members keep their default election timeout of 1 s, and share two busy cores. A pause of
 // 100 ms of CPU time in all their threads at once deposes the leader.

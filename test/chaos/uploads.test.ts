@@ -4,7 +4,7 @@
  */
 
 import { it, vi } from "vitest";
-import { expectNoWaitForUploads } from "../harness/large-uploads.js";
+import { expectNoWaitForUploads } from "../harness/large-uploads.ts";
 
 if (process.env.CHAOS_DIRECTORY !== undefined) vi.stubEnv("TMPDIR", process.env.CHAOS_DIRECTORY);
 

@@ -1,15 +1,15 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Transaction } from "../../pkg/api/sqlite.js";
-import type { AnyReplicator } from "../../pkg/replication/client/index.js";
-import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { openStateMachine } from "../harness/library.js";
-import { requires } from "../harness/prerequisites.js";
-import { importReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
-import { until } from "../harness/until.js";
-import { set, store } from "../support/release-cluster.js";
-import { scratchDirectory, sqlite } from "../support/sqlite/cluster.js";
+import type { Transaction } from "../../pkg/api/sqlite.ts";
+import type { AnyReplicator } from "../../pkg/replication/client/index.ts";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { openStateMachine } from "../harness/library.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { importReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.ts";
+import { until } from "../harness/until.ts";
+import { set, store } from "../support/release-cluster.ts";
+import { scratchDirectory, sqlite } from "../support/sqlite/cluster.ts";
 
 const WAIT = { timeout: 60_000, interval: 50 };
 

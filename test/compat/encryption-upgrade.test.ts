@@ -6,18 +6,18 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
-import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
-import { RegionProxy } from "../harness/faults/region-proxy.js";
-import { healthOf, httpRequest } from "../harness/http-request.js";
-import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { untilOk, untilWritable } from "../harness/readiness.js";
-import { buildReleased } from "../harness/released.js";
-import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
-import { pace } from "../harness/workloads/pace.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.ts";
+import { RegionProxy } from "../harness/faults/region-proxy.ts";
+import { healthOf, httpRequest } from "../harness/http-request.ts";
+import { NORNICCTL, NORNICD } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { untilOk, untilWritable } from "../harness/readiness.ts";
+import { buildReleased } from "../harness/released.ts";
+import { runNode } from "../harness/run-program.ts";
+import { until } from "../harness/until.ts";
+import { pace } from "../harness/workloads/pace.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PAIR: Topology = { mode: "ha_standby", members: ["a", "b"], witness: "w" };
 const DEPLOYMENTS: readonly { readonly topology: Topology; readonly nodes: string[] }[] = [

@@ -6,16 +6,16 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
-import { httpRequest } from "../harness/http-request.js";
-import { NORNICD } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { RegionsCluster } from "../harness/regions-cluster.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
-import { until } from "../harness/until.js";
-import { repeated } from "../support/lane-sampling.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { NORNICD } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { RegionsCluster } from "../harness/regions-cluster.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.ts";
+import { until } from "../harness/until.ts";
+import { repeated } from "../support/lane-sampling.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PATIENT = { timeout: 60_000, interval: 100 };
 const TOPOLOGIES: readonly Topology[] = [

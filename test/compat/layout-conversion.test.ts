@@ -6,18 +6,18 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
-import { isValidContent } from "../../pkg/replication/ports/index.js";
+import { isValidContent } from "../../pkg/replication/ports/index.ts";
 import {
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../pkg/storage/index.js";
-import { ROOT } from "../harness/nornicd.js";
-import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.js";
-import { seededRandom } from "../support/index.js";
-import { repeated, scaled } from "../support/lane-sampling.js";
-import { storeFormat, storeRows } from "../support/store-rows.js";
-import { revertLayout } from "../support/text-key-layout.js";
+} from "../../pkg/storage/index.ts";
+import { ROOT } from "../harness/nornicd.ts";
+import { LAYOUT_1_RELEASES, unpackReleased } from "../harness/released-files.ts";
+import { seededRandom } from "../support/index.ts";
+import { repeated, scaled } from "../support/lane-sampling.ts";
+import { storeFormat, storeRows } from "../support/store-rows.ts";
+import { revertLayout } from "../support/text-key-layout.ts";
 
 type Opener = (options: { path: string; threads: "single" }) => Promise<SqliteStorage>;
 

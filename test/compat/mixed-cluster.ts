@@ -1,9 +1,9 @@
-import { httpRequest } from "../harness/http-request.js";
-import type { RaftCluster } from "../harness/raft-cluster.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
-import { until } from "../harness/until.js";
-import { repeated } from "../support/lane-sampling.js";
+import { httpRequest } from "../harness/http-request.ts";
+import type { RaftCluster } from "../harness/raft-cluster.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.ts";
+import { until } from "../harness/until.ts";
+import { repeated } from "../support/lane-sampling.ts";
 
 /** Formats and messages do not depend on the thread placement, and one thread starts faster. */
 export const PLACEMENT: Readonly<Record<string, string>> = repeated<Record<string, string>>(

@@ -5,8 +5,8 @@ import { setTimeout as sleep } from "node:timers/promises";
 import neo4j, { type Driver } from "neo4j-driver";
 import type pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../harness/http-request.js";
-import { requires } from "../harness/prerequisites.js";
+import { httpRequest } from "../harness/http-request.ts";
+import { requires } from "../harness/prerequisites.ts";
 import {
   connectBolt,
   connectSql,
@@ -14,12 +14,12 @@ import {
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../harness/query-clients.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
-import { until } from "../harness/until.js";
-import { seededRandom } from "../support/index.js";
-import { repeated, scaled } from "../support/lane-sampling.js";
-import { catchUp, PLACEMENT, startMixed } from "./mixed-cluster.js";
+} from "../harness/query-clients.ts";
+import { RaftCluster } from "../harness/raft-cluster.ts";
+import { until } from "../harness/until.ts";
+import { seededRandom } from "../support/index.ts";
+import { repeated, scaled } from "../support/lane-sampling.ts";
+import { catchUp, PLACEMENT, startMixed } from "./mixed-cluster.ts";
 
 const IDS = ["released", "current1", "current2"];
 const ROUNDS = scaled(repeated(2, 6), 12);

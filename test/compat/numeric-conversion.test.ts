@@ -4,13 +4,13 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { startNornicd } from "../harness/nornicd.js";
-import { releasedJson, unpackReleased } from "../harness/released-files.js";
+import { startNornicd } from "../harness/nornicd.ts";
+import { releasedJson, unpackReleased } from "../harness/released-files.ts";
 import {
   BOLT_AND_SQL,
   listenersOf,
   runRecordedQueries,
-} from "../harness/workloads/recorded-queries.js";
+} from "../harness/workloads/recorded-queries.ts";
 
 it("SQ-21 a node converts its tables after the raise, beside a writer", async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "numeric-conversion-"));

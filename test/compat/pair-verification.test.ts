@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { HaStandbyReplicator } from "../../pkg/api/index.js";
-import { silentLogger } from "../../pkg/runtime/index.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import * as current from "../harness/library.js";
-import { requires } from "../harness/prerequisites.js";
-import { importReleased } from "../harness/released.js";
-import { set, store } from "../support/release-cluster.js";
+import type { HaStandbyReplicator } from "../../pkg/api/index.ts";
+import { silentLogger } from "../../pkg/runtime/index.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import * as current from "../harness/library.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { importReleased } from "../harness/released.ts";
+import { set, store } from "../support/release-cluster.ts";
 
 const WAIT = { timeout: 60_000, interval: 50 };
 

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type { Graph, ImportOptions, ImportSource } from "../../pkg/api/index.js";
-import { openGraph } from "../harness/library.js";
-import { importReleased } from "../harness/released.js";
-import { graphContent } from "../support/graph-content.js";
-import { type SeededRandom, seededRandom } from "../support/index.js";
-import { AT_FULL_SCALE, partsOf, scaled } from "../support/lane-sampling.js";
+import type { Graph, ImportOptions, ImportSource } from "../../pkg/api/index.ts";
+import { openGraph } from "../harness/library.ts";
+import { importReleased } from "../harness/released.ts";
+import { graphContent } from "../support/graph-content.ts";
+import { type SeededRandom, seededRandom } from "../support/index.ts";
+import { AT_FULL_SCALE, partsOf, scaled } from "../support/lane-sampling.ts";
 
 const SEEDS = Number(process.env.SIM_COUNT ?? scaled(10, 500));
 const CPU_RATIO_MAX = 1.5;

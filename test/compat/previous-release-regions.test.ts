@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import type * as Storage from "../../pkg/api/storage.js";
-import { LEVEL_FLOOR } from "../../pkg/storage/apply/format-level.js";
-import { importReleased } from "../harness/released.js";
-import { CommandSimulation } from "../simulation/regions/command-simulation.js";
-import { runsOf } from "../support/lane-sampling.js";
+import type * as Storage from "../../pkg/api/storage.ts";
+import { LEVEL_FLOOR } from "../../pkg/storage/apply/format-level.ts";
+import { importReleased } from "../harness/released.ts";
+import { CommandSimulation } from "../simulation/regions/command-simulation.ts";
+import { runsOf } from "../support/lane-sampling.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "previous-regions-"));
 let previous: typeof Storage;

@@ -1,27 +1,27 @@
 /** Runs generated statements on this build and on the previous release, and compares the outcomes. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { PlanStep } from "../../pkg/database/cypher/index.js";
-import type { Graph } from "../../pkg/database/embedded/graph.js";
-import { seededRandom } from "../../pkg/simulation/index.js";
-import { openGraph } from "../harness/library.js";
-import { requires } from "../harness/prerequisites.js";
-import { importReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, type Release } from "../harness/released-files.js";
-import { SAMPLE_STATEMENTS } from "../support/cypher/work.js";
-import { judge, type Outcome, play, QUERIES_PER_SEED } from "../support/cypher-reference/check.js";
-import { Workload } from "../support/cypher-reference/cliffs/workload.js";
-import { embeddedSubject } from "../support/cypher-reference/embedded-subject.js";
-import { SUBQUERIES } from "../support/cypher-reference/generator/match.js";
-import { queryOf } from "../support/cypher-reference/generator/queries.js";
-import { FEATURES, Source } from "../support/cypher-reference/generator/source.js";
-import { printQuery } from "../support/cypher-reference/print.js";
+import type { PlanStep } from "../../pkg/database/cypher/index.ts";
+import type { Graph } from "../../pkg/database/embedded/graph.ts";
+import { seededRandom } from "../../pkg/simulation/index.ts";
+import { openGraph } from "../harness/library.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { importReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, type Release } from "../harness/released-files.ts";
+import { SAMPLE_STATEMENTS } from "../support/cypher/work.ts";
+import { judge, type Outcome, play, QUERIES_PER_SEED } from "../support/cypher-reference/check.ts";
+import { Workload } from "../support/cypher-reference/cliffs/workload.ts";
+import { embeddedSubject } from "../support/cypher-reference/embedded-subject.ts";
+import { SUBQUERIES } from "../support/cypher-reference/generator/match.ts";
+import { queryOf } from "../support/cypher-reference/generator/queries.ts";
+import { FEATURES, Source } from "../support/cypher-reference/generator/source.ts";
+import { printQuery } from "../support/cypher-reference/print.ts";
 import {
   generateScenario,
   type Scenario,
   type Statement,
-} from "../support/cypher-reference/scenario.js";
-import { scaled } from "../support/lane-sampling.js";
+} from "../support/cypher-reference/scenario.ts";
+import { scaled } from "../support/lane-sampling.ts";
 
 const FIRST_SEED = Number(process.env.CYPHER_SEED ?? 1);
 const SEEDS = Number(process.env.CYPHER_QUERIES ?? scaled(200, 20_000)) / QUERIES_PER_SEED;

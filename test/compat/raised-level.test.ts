@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openReplicator } from "../../pkg/api/index.js";
-import { unpackReleased } from "../harness/released-files.js";
+import { openReplicator } from "../../pkg/api/index.ts";
+import { unpackReleased } from "../harness/released-files.ts";
 
 it("a read barrier on a standalone node covers the entry of `upgrade finish`", async () => {
   const folder = mkdtempSync(path.join(tmpdir(), "raised-level-"));

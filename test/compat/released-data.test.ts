@@ -4,22 +4,22 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, describe, expect, it, onTestFinished } from "vitest";
-import { nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import type { Transaction } from "../../pkg/api/sqlite.js";
-import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
-import { httpRequest } from "../harness/http-request.js";
-import { openStateMachine } from "../harness/library.js";
-import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.js";
+import { nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import type { Transaction } from "../../pkg/api/sqlite.ts";
+import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { openStateMachine } from "../harness/library.ts";
+import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.ts";
 import {
   releasedFile,
   releasedJson,
   releasesFrom,
   unpackReleased,
-} from "../harness/released-files.js";
-import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
-import { open } from "../support/sqlite/cluster.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+} from "../harness/released-files.ts";
+import { runNode } from "../harness/run-program.ts";
+import { until } from "../harness/until.ts";
+import { open } from "../support/sqlite/cluster.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const SUMMARY = "MATCH (a:Item)-[r:NEXT]->() RETURN count(*), sum(a.n), toString(max(r.on))";
 const SUMMARY_ROWS = [[10, 55, "2024-02-20"]];

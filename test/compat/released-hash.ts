@@ -1,2 +1,2 @@
 /** `importFromReleased` resolves this import in the sources of the previous release. */
-export { hashState } from "../../pkg/state-machine/state-hash.js";
+export { hashState } from "../../pkg/state-machine/state-hash.ts";

@@ -3,29 +3,29 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { setTimeout } from "node:timers/promises";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { freePorts, loopback } from "../../cmd/testing/launcher/index.js";
-import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
-import { httpRequest } from "../harness/http-request.js";
-import { openGraph } from "../harness/library.js";
-import { NORNICCTL, startNornicd } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { buildReleased } from "../harness/released.js";
+import { freePorts, loopback } from "../../cmd/testing/launcher/index.ts";
+import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { openGraph } from "../harness/library.ts";
+import { NORNICCTL, startNornicd } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { buildReleased } from "../harness/released.ts";
 import {
   RELEASES,
   type Release,
   releasedFile,
   releasedJson,
   unpackReleased,
-} from "../harness/released-files.js";
-import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
+} from "../harness/released-files.ts";
+import { runNode } from "../harness/run-program.ts";
+import { until } from "../harness/until.ts";
 import {
   BOLT_AND_SQL,
   listenersOf,
   runRecordedQueries,
-} from "../harness/workloads/recorded-queries.js";
-import { repeated } from "../support/lane-sampling.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+} from "../harness/workloads/recorded-queries.ts";
+import { repeated } from "../support/lane-sampling.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PAGE = 1_000;
 const PORT_WAIT_MS = 90_000;

@@ -2,16 +2,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { httpRequest } from "../harness/http-request.js";
-import { NORNICCTL } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
-import { buildReleased } from "../harness/released.js";
-import { runNode } from "../harness/run-program.js";
-import { CounterWorkload } from "../harness/workloads/counter-workload.js";
-import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+import { LEVEL_NEWEST } from "../../pkg/storage/index.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { NORNICCTL } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { RaftCluster } from "../harness/raft-cluster.ts";
+import { buildReleased } from "../harness/released.ts";
+import { runNode } from "../harness/run-program.ts";
+import { CounterWorkload } from "../harness/workloads/counter-workload.ts";
+import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const IDS = ["n1", "n2", "n3"];
 

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { RegionsCluster } from "../harness/regions-cluster.js";
-import { buildReleased } from "../harness/released.js";
-import { unpackReleased } from "../harness/released-files.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+import { requires } from "../harness/prerequisites.ts";
+import { RegionsCluster } from "../harness/regions-cluster.ts";
+import { buildReleased } from "../harness/released.ts";
+import { unpackReleased } from "../harness/released-files.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const IDS = ["eu1", "us1"];
 const WRITES = 40;

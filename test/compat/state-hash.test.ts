@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { hashInSteps } from "../../pkg/state-machine/state-hash.js";
-import { requires } from "../harness/prerequisites.js";
-import { importFromReleased } from "../harness/released.js";
-import { hashState } from "./released-hash.js";
+import { hashInSteps } from "../../pkg/state-machine/state-hash.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { importFromReleased } from "../harness/released.ts";
+import { hashState } from "./released-hash.ts";
 
 const RECORDS = 12_000;
 const VISITS_PER_STEP_MAX = 10_000;
@@ -11,7 +11,11 @@ const VISITS_PER_STEP_MAX = 10_000;
 let visits = 0;
 
 class Account {
-  constructor(readonly content: unknown) {}
+  readonly content: unknown;
+
+  constructor(content: unknown) {
+    this.content = content;
+  }
 }
 
 /** Counts how often the hash reads it. */

@@ -5,14 +5,14 @@ import { cpSync, lstatSync, readdirSync, readFileSync, readlinkSync, rmSync } fr
 import path from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
-import { LINK_VERSION } from "../../pkg/sqlite/drivers/link/frames.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { LAUNCHER, NORNICCTL } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, releasedJson, unpackReleased } from "../harness/released-files.js";
-import { checkLedger, Machine, nextWriter } from "../harness/supervised.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
+import { LINK_VERSION } from "../../pkg/sqlite/drivers/link/frames.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { LAUNCHER, NORNICCTL } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, releasedJson, unpackReleased } from "../harness/released-files.ts";
+import { checkLedger, Machine, nextWriter } from "../harness/supervised.ts";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
 
 const PREVIOUS_LINK_VERSION = 5;
 const QUERIES = [

@@ -2,12 +2,12 @@
 
 import path from "node:path";
 import { expect, it } from "vitest";
-import { LAUNCHER, NORNICCTL } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE } from "../harness/released-files.js";
-import { STORES, Stores } from "../harness/stores.js";
-import type { Machine } from "../harness/supervised.js";
+import { LAUNCHER, NORNICCTL } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE } from "../harness/released-files.ts";
+import { STORES, Stores } from "../harness/stores.ts";
+import type { Machine } from "../harness/supervised.ts";
 
 const STYLES = ["WAL", "rollback", "replaced file"];
 

@@ -12,9 +12,9 @@ import {
   openStateMachine,
   type Position,
   type ReplicatorNode,
-} from "../../pkg/api/index.js";
-import { openSqlite, type SqliteDatabase, type SqliteWrites } from "../../pkg/api/sqlite.js";
-import { openObjectCatalogue } from "../../pkg/api/storage.js";
+} from "../../pkg/api/index.ts";
+import { openSqlite, type SqliteDatabase, type SqliteWrites } from "../../pkg/api/sqlite.ts";
+import { openObjectCatalogue } from "../../pkg/api/storage.ts";
 
 declare const command: Command;
 declare const requestId: string;

@@ -12,10 +12,10 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { NORNICCTL } from "../harness/nornicd.js";
-import { unpackReleased } from "../harness/released-files.js";
-import { runNode } from "../harness/run-program.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
+import { NORNICCTL } from "../harness/nornicd.ts";
+import { unpackReleased } from "../harness/released-files.ts";
+import { runNode } from "../harness/run-program.ts";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
 
 const backup = (name: string) =>
   pathToFileURL(unpackReleased("d287e9c5", `${name}-backup`, scratchDirectory())).href;

@@ -7,22 +7,22 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
+} from "../../cmd/testing/launcher/index.ts";
 import {
   LEVEL_NEWEST,
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../pkg/storage/index.js";
-import { httpRequest } from "../harness/http-request.js";
-import { NORNICCTL, NORNICD } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { buildReleased } from "../harness/released.js";
-import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.js";
-import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
-import { repeated } from "../support/lane-sampling.js";
-import { PLACEMENT } from "./mixed-cluster.js";
+} from "../../pkg/storage/index.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { NORNICCTL, NORNICD } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { buildReleased } from "../harness/released.ts";
+import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.ts";
+import { runNode } from "../harness/run-program.ts";
+import { until } from "../harness/until.ts";
+import { repeated } from "../support/lane-sampling.ts";
+import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PATIENT = { timeout: 120_000, interval: 100 };
 const WRITE_PAUSE_MS = repeated(200, 50);

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { type NodeId, parseNodeId, type Term, toTerm } from "../../pkg/base/index.js";
-import type { AcquireRequest, Arbiter, LeaseRecord } from "../../pkg/replication/ports/index.js";
+import { type NodeId, parseNodeId, type Term, toTerm } from "../../pkg/base/index.ts";
+import type { AcquireRequest, Arbiter, LeaseRecord } from "../../pkg/replication/ports/index.ts";
 
 /** An empty arbiter and its clock. */
 export interface ArbiterUnderTest {

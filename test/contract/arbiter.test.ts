@@ -1,6 +1,6 @@
 import { describe, test } from "vitest";
-import { WitnessSimulation } from "../simulation/support/witness-simulation.js";
-import { arbiterContract } from "./arbiter-contract.js";
+import { WitnessSimulation } from "../simulation/support/witness-simulation.ts";
+import { arbiterContract } from "./arbiter-contract.ts";
 
 describe("arbiter contract: witness", () => {
   test.each(

@@ -1,6 +1,6 @@
-import { toLogIndex, toTerm } from "../../pkg/base/index.js";
-import type { Entry } from "../../pkg/replication/ports/index.js";
-import { encodeOperations, type Operation } from "../../pkg/storage/index.js";
+import { toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import type { Entry } from "../../pkg/replication/ports/index.ts";
+import { encodeOperations, type Operation } from "../../pkg/storage/index.ts";
 
 /** A command in the form that `Replicator.apply` accepts. */
 export interface PlainCommand {

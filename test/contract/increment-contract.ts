@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.js";
+import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.ts";
 
 export const INCREMENT_CASES: readonly StorageCase[] = [
   [

@@ -1,9 +1,9 @@
-export { Entries, type PlainCommand } from "./entries.js";
-export { type NetworkUnderTest, networkContract } from "./network-contract.js";
+export { Entries, type PlainCommand } from "./entries.ts";
+export { type NetworkUnderTest, networkContract } from "./network-contract.ts";
 export {
   type CommandSamples,
   type ContractCase,
   type MachineUnderTest,
   stateMachineContract,
-} from "./state-machine-contract.js";
-export { type StorageUnderTest, storageContract } from "./storage-contract.js";
+} from "./state-machine-contract.ts";
+export { type StorageUnderTest, storageContract } from "./storage-contract.ts";

@@ -1,26 +1,26 @@
 import { MessageChannel } from "node:worker_threads";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { type Awaitable, NO_POSITION } from "../../pkg/base/index.js";
-import { ApplyWatchdog } from "../../pkg/replication/driver/apply-watchdog.js";
-import type { StateMachine } from "../../pkg/replication/ports/index.js";
-import { OPTIONAL_METHODS } from "../../pkg/replication/ports/state-machine.js";
-import type { SetAside } from "../../pkg/replication/set-aside/index.js";
-import { ReplaceableState } from "../../pkg/replication/verification/replaceable-state.js";
-import { silentLogger } from "../../pkg/runtime/index.js";
-import { systemClock } from "../../pkg/runtime/node/index.js";
-import { VirtualTime } from "../../pkg/simulation/index.js";
-import { CheckedStateMachine } from "../../pkg/state-machine/index.js";
+import { type Awaitable, NO_POSITION } from "../../pkg/base/index.ts";
+import { ApplyWatchdog } from "../../pkg/replication/driver/apply-watchdog.ts";
+import type { StateMachine } from "../../pkg/replication/ports/index.ts";
+import { OPTIONAL_METHODS } from "../../pkg/replication/ports/state-machine.ts";
+import type { SetAside } from "../../pkg/replication/set-aside/index.ts";
+import { ReplaceableState } from "../../pkg/replication/verification/replaceable-state.ts";
+import { silentLogger } from "../../pkg/runtime/index.ts";
+import { systemClock } from "../../pkg/runtime/node/index.ts";
+import { VirtualTime } from "../../pkg/simulation/index.ts";
+import { CheckedStateMachine } from "../../pkg/state-machine/index.ts";
 import {
   connectStateMachine,
   optionalMembersOf,
   serveStateMachine,
-} from "../../pkg/state-machine/state-machine-port.js";
+} from "../../pkg/state-machine/state-machine-port.ts";
 import {
   callsOver,
   serveApplicationStateMachine,
-} from "../../pkg/wiring/application-state-machine.js";
-import { CounterMachine, increment } from "../support/counter-machine.js";
-import { type CommandSamples, stateMachineContract } from "./state-machine-contract.js";
+} from "../../pkg/wiring/application-state-machine.ts";
+import { CounterMachine, increment } from "../support/counter-machine.ts";
+import { type CommandSamples, stateMachineContract } from "./state-machine-contract.ts";
 
 const SAMPLES: CommandSamples = {
   effective: (n) => increment(`k${n}`),

@@ -1,7 +1,7 @@
 import assert from "node:assert/strict";
-import type { Address, Listener, Network, Stream, TlsOptions } from "../../pkg/runtime/index.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
-import type { ContractCase } from "./state-machine-contract.js";
+import type { Address, Listener, Network, Stream, TlsOptions } from "../../pkg/runtime/index.ts";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/index.ts";
+import type { ContractCase } from "./state-machine-contract.ts";
 
 /** A transport under test, used for both listening and connecting. */
 export interface NetworkUnderTest {
@@ -45,12 +45,15 @@ const sleep = (ms: number) => new Promise<void>((resolve) => void systemTimers.a
 
 /** One end of a connection, with the events that it has seen. */
 class End {
+  readonly stream: Stream;
   readonly chunks: Uint8Array[] = [];
   bytes = 0;
   drains = 0;
   closes = 0;
 
-  constructor(readonly stream: Stream) {}
+  constructor(stream: Stream) {
+    this.stream = stream;
+  }
 
   start(): void {
     this.stream.start({
@@ -70,12 +73,14 @@ class End {
 }
 
 class Fixture {
+  readonly under: NetworkUnderTest;
   readonly #listeners: Listener[] = [];
   readonly #streams: Stream[] = [];
   readonly #accepted: Stream[] = [];
   readonly #timeoutMs: number;
 
-  constructor(readonly under: NetworkUnderTest) {
+  constructor(under: NetworkUnderTest) {
+    this.under = under;
     this.#timeoutMs = under.timeoutMs ?? 30_000;
   }
 

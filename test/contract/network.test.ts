@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { Network, Stream } from "../../pkg/runtime/index.js";
-import { nodeNetwork } from "../../pkg/runtime/node/index.js";
-import { networkContract } from "./index.js";
+import type { Network, Stream } from "../../pkg/runtime/index.ts";
+import { nodeNetwork } from "../../pkg/runtime/node/index.ts";
+import { networkContract } from "./index.ts";
 
 const example = new URL("../../examples/front-end/unix-network.mjs", import.meta.url).href;
 const { unixNetwork }: { unixNetwork: Network } = await import(example);

@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, onTestFinished, test } from "vitest";
-import { systemTimers } from "../../pkg/runtime/node/index.js";
+import { systemTimers } from "../../pkg/runtime/node/index.ts";
 import {
   encodeObjectOperation,
   type ObjectOperation,
   openObjectCatalogue,
-} from "../../pkg/storage/index.js";
-import { Entries } from "./entries.js";
-import { type CommandSamples, stateMachineContract } from "./state-machine-contract.js";
+} from "../../pkg/storage/index.ts";
+import { Entries } from "./entries.ts";
+import { type CommandSamples, stateMachineContract } from "./state-machine-contract.ts";
 
 async function openCatalogue() {
   const folder = mkdtempSync(join(tmpdir(), "catalogue-"));

@@ -1,9 +1,9 @@
 import assert from "node:assert/strict";
 import { buffer } from "node:stream/consumers";
-import type { Position } from "../../pkg/base/index.js";
-import type { ApplyResult, Entry, StateMachine } from "../../pkg/replication/ports/index.js";
-import { decodeEntry } from "../../pkg/state-machine/decode-entry.js";
-import { Entries, type PlainCommand } from "./entries.js";
+import type { Position } from "../../pkg/base/index.ts";
+import type { ApplyResult, Entry, StateMachine } from "../../pkg/replication/ports/index.ts";
+import { decodeEntry } from "../../pkg/state-machine/decode-entry.ts";
+import { Entries, type PlainCommand } from "./entries.ts";
 
 /** A state machine under test, initially empty. */
 export interface MachineUnderTest<M extends StateMachine = StateMachine> {

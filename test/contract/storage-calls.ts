@@ -1,7 +1,7 @@
-import type { Position } from "../../pkg/base/index.js";
-import type { ApplyResult, Entry } from "../../pkg/replication/ports/index.js";
-import type { Operation, Properties, Storage } from "../../pkg/storage/index.js";
-import type { Entries } from "./entries.js";
+import type { Position } from "../../pkg/base/index.ts";
+import type { ApplyResult, Entry } from "../../pkg/replication/ports/index.ts";
+import type { Operation, Properties, Storage } from "../../pkg/storage/index.ts";
+import type { Entries } from "./entries.ts";
 
 type Body = (storage: Storage, entries: Entries) => Promise<void>;
 /** A test title, and a test body that receives a newly opened storage. */

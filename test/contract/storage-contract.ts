@@ -1,5 +1,5 @@
 import assert from "node:assert/strict";
-import { NO_POSITION, toLogIndex, toTerm } from "../../pkg/base/index.js";
+import { NO_POSITION, toLogIndex, toTerm } from "../../pkg/base/index.ts";
 import {
   encodeOperations,
   type GraphNode,
@@ -8,16 +8,16 @@ import {
   type PropertyValue,
   STORAGE_LIMITS,
   type Storage,
-} from "../../pkg/storage/index.js";
-import { Entries } from "./entries.js";
-import { INCREMENT_CASES } from "./increment-contract.js";
+} from "../../pkg/storage/index.ts";
+import { Entries } from "./entries.ts";
+import { INCREMENT_CASES } from "./increment-contract.ts";
 import {
   type CommandSamples,
   type ContractCase,
   type MachineUnderTest,
   stateMachineContract,
-} from "./state-machine-contract.js";
-import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.js";
+} from "./state-machine-contract.ts";
+import { apply, at, codes, edge, put, type StorageCase } from "./storage-calls.ts";
 
 /** One storage under test. */
 export type StorageUnderTest = MachineUnderTest<Storage>;

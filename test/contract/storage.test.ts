@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, test } from "vitest";
-import { systemTimers } from "../../pkg/runtime/node/index.js";
-import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.js";
-import { openRegionStorage } from "../../pkg/storage/open-region-storage.js";
-import { storageContract } from "./storage-contract.js";
+import { systemTimers } from "../../pkg/runtime/node/index.ts";
+import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.ts";
+import { openRegionStorage } from "../../pkg/storage/open-region-storage.ts";
+import { storageContract } from "./storage-contract.ts";
 
 async function openSqlite() {
   const folder = mkdtempSync(join(tmpdir(), "storage-"));

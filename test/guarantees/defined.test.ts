@@ -1,4 +1,4 @@
-import { defined } from "./drivers/defined.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { defined } from "./drivers/defined.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(defined);

@@ -1,4 +1,4 @@
-import { graph } from "./drivers/graph.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { graph } from "./drivers/graph.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(graph);

@@ -3,12 +3,12 @@
  * The handle of a node with `hrana.addr` runs those that use threads.
  */
 
-import { balancer, WITH_HRANA } from "./cases/balancer.js";
-import { GUARANTEES } from "./cases/index.js";
-import { hrana } from "./drivers/hrana.js";
-import { sqlite } from "./drivers/sqlite.js";
-import { type Guarantee, type Setup, THREADED } from "./harness/guarantee.js";
-import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.js";
+import { balancer, WITH_HRANA } from "./cases/balancer.ts";
+import { GUARANTEES } from "./cases/index.ts";
+import { hrana } from "./drivers/hrana.ts";
+import { sqlite } from "./drivers/sqlite.ts";
+import { type Guarantee, type Setup, THREADED } from "./harness/guarantee.ts";
+import { type Cell, cellsOf, testGuarantees } from "./harness/matrix.ts";
 
 /** These topics concern the handle's options and methods, or tools for a stopped node. */
 const NOT_FOR_CLIENTS = [

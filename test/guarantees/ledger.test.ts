@@ -1,4 +1,4 @@
-import { ledger } from "./drivers/own.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { ledger } from "./drivers/own.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(ledger);

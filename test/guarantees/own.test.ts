@@ -1,4 +1,4 @@
-import { own } from "./drivers/own.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { own } from "./drivers/own.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(own);

@@ -1,4 +1,4 @@
-import { replicator } from "./drivers/graph.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { replicator } from "./drivers/graph.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(replicator);

@@ -1,14 +1,14 @@
 /** The SQLite drivers run their own guarantees, and the common ones that need no handle or option. */
 
 import { describe, expect, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { GUARANTEES } from "./cases/index.js";
-import { transactions } from "./cases/transactions.js";
-import type { Driver } from "./drivers/driver.js";
-import { sqliteDrivers } from "./drivers/sqlite-drivers.js";
-import { underRun, underRunWithoutPipes } from "./drivers/sqlite-run.js";
-import { THREADED } from "./harness/guarantee.js";
-import { cellsOf, testGuarantees } from "./harness/matrix.js";
+import { requires } from "../harness/prerequisites.ts";
+import { GUARANTEES } from "./cases/index.ts";
+import { transactions } from "./cases/transactions.ts";
+import type { Driver } from "./drivers/driver.ts";
+import { sqliteDrivers } from "./drivers/sqlite-drivers.ts";
+import { underRun, underRunWithoutPipes } from "./drivers/sqlite-run.ts";
+import { THREADED } from "./harness/guarantee.ts";
+import { cellsOf, testGuarantees } from "./harness/matrix.ts";
 
 const COMMON = [
   "a read without a level",

@@ -1,4 +1,4 @@
-import { sqlite } from "./drivers/sqlite.js";
-import { testGuarantees } from "./harness/matrix.js";
+import { sqlite } from "./drivers/sqlite.ts";
+import { testGuarantees } from "./harness/matrix.ts";
 
 testGuarantees(sqlite);

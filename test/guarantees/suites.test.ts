@@ -1,13 +1,13 @@
 /** The subjects of the scenario suites A to D, for every kind of state in each of its modes. */
 
 import { expect } from "vitest";
-import { repeated } from "../support/lane-sampling.js";
-import { DRIVERS } from "./drivers/index.js";
-import type { Cluster } from "./harness/cluster.js";
-import type { Guarantee, Setup } from "./harness/guarantee.js";
-import { cellsOf, testGuarantees } from "./harness/matrix.js";
-import type { TestNode } from "./harness/node.js";
-import { writeOnce } from "./harness/steps.js";
+import { repeated } from "../support/lane-sampling.ts";
+import { DRIVERS } from "./drivers/index.ts";
+import type { Cluster } from "./harness/cluster.ts";
+import type { Guarantee, Setup } from "./harness/guarantee.ts";
+import { cellsOf, testGuarantees } from "./harness/matrix.ts";
+import type { TestNode } from "./harness/node.ts";
+import { writeOnce } from "./harness/steps.ts";
 
 const setup: Setup = { hasLinks: true };
 

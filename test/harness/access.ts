@@ -4,7 +4,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { type Nornicd, startNornicd } from "./nornicd.js";
+import { type Nornicd, startNornicd } from "./nornicd.ts";
 
 type Headers = Readonly<Record<string, string>>;
 

@@ -2,8 +2,8 @@ import { execFile } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
-import { testDirectory } from "./access.js";
-import { ROOT } from "./nornicd.js";
+import { testDirectory } from "./access.ts";
+import { ROOT } from "./nornicd.ts";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");
 /** These measure the machine that runs the tests. */

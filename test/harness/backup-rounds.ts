@@ -6,17 +6,17 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
-import type { Mode } from "../../pkg/replication/index.js";
-import { openRegionStorage, openSqliteStorage } from "../../pkg/storage/index.js";
-import { BackupModel, readGraph } from "../support/backup/model.js";
-import { type SeededRandom, seededRandom } from "../support/index.js";
-import { run } from "../support/nornicctl.js";
-import { healthOf, httpRequest } from "./http-request.js";
-import { NORNICD, type Nornicd } from "./nornicd.js";
-import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.js";
-import { untilWritable } from "./readiness.js";
-import { ignoreUnavailable, until } from "./until.js";
+} from "../../cmd/testing/launcher/index.ts";
+import type { Mode } from "../../pkg/replication/index.ts";
+import { openRegionStorage, openSqliteStorage } from "../../pkg/storage/index.ts";
+import { BackupModel, readGraph } from "../support/backup/model.ts";
+import { type SeededRandom, seededRandom } from "../support/index.ts";
+import { run } from "../support/nornicctl.ts";
+import { healthOf, httpRequest } from "./http-request.ts";
+import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.ts";
+import { untilWritable } from "./readiness.ts";
+import { ignoreUnavailable, until } from "./until.ts";
 
 export interface BackupStatus {
   readonly state: string;
@@ -101,15 +101,23 @@ export async function runProcessRounds({
 }
 
 class Rounds {
+  private readonly cluster: LocalCluster;
+  private readonly mode: Mode;
+  private readonly random: SeededRandom;
+  private readonly environment: Record<string, string>;
   readonly #model = new BackupModel();
   readonly #from: string;
 
   constructor(
-    private readonly cluster: LocalCluster,
-    private readonly mode: Mode,
-    private readonly random: SeededRandom,
-    private readonly environment: Record<string, string>,
+    cluster: LocalCluster,
+    mode: Mode,
+    random: SeededRandom,
+    environment: Record<string, string>,
   ) {
+    this.cluster = cluster;
+    this.mode = mode;
+    this.random = random;
+    this.environment = environment;
     this.#from = `${environment.NORNICDB_BACKUP_URL}${mode === "multi_region" ? "/eu" : ""}`;
   }
 

@@ -1,5 +1,5 @@
 import { type Browser, type BrowserContextOptions, chromium, type Page } from "playwright-core";
-import { CHROMIUM } from "./prerequisites.js";
+import { CHROMIUM } from "./prerequisites.ts";
 
 /** Detects hangs only. */
 const TIMEOUT_MS = 90_000;

@@ -1,5 +1,5 @@
 import { generate } from "selfsigned";
-import type { TlsOptions } from "../../pkg/runtime/index.js";
+import type { TlsOptions } from "../../pkg/runtime/index.ts";
 
 export interface Authority {
   readonly cert: string;

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, beforeEach } from "vitest";
-import { type Nornicd, startNornicd } from "./nornicd.js";
-import { until } from "./until.js";
+import { type Nornicd, startNornicd } from "./nornicd.ts";
+import { until } from "./until.ts";
 
 type Parameters = Record<string, unknown>;
 // biome-ignore lint/suspicious/noExplicitAny: records are inspected value by value

@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import { LocalCluster } from "../../cmd/testing/launcher/index.js";
-import { httpRequest } from "./http-request.js";
-import { NORNICCTL } from "./nornicd.js";
-import { runNode } from "./run-program.js";
-import { until } from "./until.js";
+import { LocalCluster } from "../../cmd/testing/launcher/index.ts";
+import { httpRequest } from "./http-request.ts";
+import { NORNICCTL } from "./nornicd.ts";
+import { runNode } from "./run-program.ts";
+import { until } from "./until.ts";
 
 /** Server processes on which `nornicctl doctor --yes` runs, and the keys that they must keep. */
 export class DoctoredCluster extends LocalCluster {

@@ -6,9 +6,9 @@ import {
   type Environment,
   loopbackAddresses,
   nodeEnvironment,
-} from "../../cmd/testing/launcher/index.js";
-import type { LogFields, Logger } from "../../pkg/api/index.js";
-import { logTail } from "./node-logs.js";
+} from "../../cmd/testing/launcher/index.ts";
+import type { LogFields, Logger } from "../../pkg/api/index.ts";
+import { logTail } from "./node-logs.ts";
 
 export type EmbeddedMode = "standalone" | "ha_standby" | "raft";
 export type { Environment };

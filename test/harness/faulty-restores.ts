@@ -3,16 +3,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { openSqliteStorage } from "../../pkg/storage/index.js";
-import { readGraph } from "../support/backup/model.js";
-import { seededRandom } from "../support/index.js";
-import { run } from "../support/nornicctl.js";
-import { untilArchived } from "./backup-rounds.js";
-import { directoryHashes } from "./directory-hashes.js";
-import { HttpFaultProxy } from "./faults/http-fault-proxy.js";
-import { httpRequest } from "./http-request.js";
-import { startNornicd } from "./nornicd.js";
-import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.js";
+import { openSqliteStorage } from "../../pkg/storage/index.ts";
+import { readGraph } from "../support/backup/model.ts";
+import { seededRandom } from "../support/index.ts";
+import { run } from "../support/nornicctl.ts";
+import { untilArchived } from "./backup-rounds.ts";
+import { directoryHashes } from "./directory-hashes.ts";
+import { HttpFaultProxy } from "./faults/http-fault-proxy.ts";
+import { httpRequest } from "./http-request.ts";
+import { startNornicd } from "./nornicd.ts";
+import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.ts";
 
 const FAULTS = ["throttle", "error with 200", "truncate", "shorten", "reset"] as const;
 

@@ -1,11 +1,12 @@
 /** For each test file: seeds the property tests, selects tests and threads, measures CPU time. */
 
 import { readFileSync } from "node:fs";
+import path from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect } from "vitest";
-import { placeNodesOf } from "./placement.js";
-import { REPETITIONS } from "./repetitions.js";
-import { skipRepetitions } from "./skip-repetitions.js";
+import { placeNodesOf } from "./placement.ts";
+import { REPETITIONS } from "./repetitions.ts";
+import { skipRepetitions } from "./skip-repetitions.ts";
 
 declare module "vitest" {
   interface TaskMeta {
@@ -34,6 +35,12 @@ void new Headers();
 const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
 const dispatcher = Reflect.get(globalThis, DISPATCHER);
 afterAll(() => void Reflect.set(globalThis, DISPATCHER, dispatcher));
+
+// Each build empties this cache, because its files have new names. The worker has its own.
+process.env.NODE_COMPILE_CACHE = path.join(
+  import.meta.dirname,
+  "../../dist/compile-cache/programs",
+);
 
 const environment = { ...process.env };
 afterAll(() => {

@@ -2,9 +2,8 @@
 
 import { chmodSync, mkdtempSync, readFileSync, rmSync, statfsSync } from "node:fs";
 import path from "node:path";
-import { scaled } from "../support/lane-sampling.js";
-import { ROOT } from "./nornicd.js";
-import { precompile } from "./precompiled.js";
+import { scaled } from "../support/lane-sampling.ts";
+import { ROOT } from "./nornicd.ts";
 
 const TMPFS = "/dev/shm";
 const TMPFS_BYTES_MIN = 6 * 2 ** 30;
@@ -26,7 +25,8 @@ function isTmpfsUsable(): boolean {
 export function setup(): (() => void) | undefined {
   // Tests trust only their own certificates, so a node need not parse this file.
   delete process.env.NODE_EXTRA_CA_CERTS;
-  precompile(ROOT);
+  // It also holds the sources without their types, which each worker would otherwise strip again.
+  process.env.NODE_COMPILE_CACHE = path.join(ROOT, "dist/compile-cache/sources");
   if (process.env.TMPDIR !== undefined || !scaled(isTmpfsUsable(), false)) return undefined;
   const directory = mkdtempSync(path.join(TMPFS, "nornic-"));
   // PostgreSQL and nginx run as other users.

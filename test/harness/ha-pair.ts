@@ -2,10 +2,10 @@ import {
   type Environment,
   LocalCluster,
   loopbackAddresses,
-} from "../../cmd/testing/launcher/index.js";
-import { healthOf, httpRequest } from "./http-request.js";
-import { NORNICD, type Nornicd } from "./nornicd.js";
-import { until } from "./until.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { healthOf, httpRequest } from "./http-request.ts";
+import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { until } from "./until.ts";
 
 export interface PairOptions {
   /** Starts a witness process, `w`, as the arbiter. */

@@ -5,8 +5,8 @@ import { appendFileSync, createReadStream, rmSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
-import { Server } from "./served.js";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
+import { Server } from "./served.ts";
 
 const MIB = 2 ** 20;
 const APPLICATION = `const fs = require("fs"), { SOURCE, PORT } = process.env;

@@ -1,4 +1,4 @@
-import { bundleUrl } from "./nornicd.js";
+import { bundleUrl } from "./nornicd.ts";
 
 /** Loads the built package, because worker threads cannot run the TypeScript sources. */
 const built = (name: string) => import(bundleUrl(name));
@@ -10,5 +10,5 @@ export const {
   openReplicator,
   openStateMachine,
   withChecks,
-}: typeof import("../../pkg/api/index.js") = await built("index");
-export const storage: typeof import("../../pkg/api/storage.js") = await built("storage");
+}: typeof import("../../pkg/api/index.ts") = await built("index");
+export const storage: typeof import("../../pkg/api/storage.ts") = await built("storage");

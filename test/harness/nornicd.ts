@@ -1,28 +1,21 @@
 import path from "node:path";
-import { fileURLToPath, pathToFileURL } from "node:url";
-import { type ProcessOptions, type Server, spawnServer } from "../../cmd/testing/launcher/index.js";
+import { pathToFileURL } from "node:url";
+import { type ProcessOptions, type Server, spawnServer } from "../../cmd/testing/launcher/index.ts";
 
-export type { Exit } from "../../cmd/testing/launcher/index.js";
+export type { Exit } from "../../cmd/testing/launcher/index.ts";
 
-/** The checkout. Benchmarks run a compiled copy of this file, in `dist/bench`. */
-export const ROOT = path
-  .resolve(path.dirname(fileURLToPath(import.meta.url)), "../..")
-  .replace(/[\\/]dist[\\/]bench$/, "");
-/** The folder of the build under test, relative to its checkout. See `precompiled.ts`. */
-export const BUILD = process.env.TEST_PRECOMPILED === "1" ? "dist/precompiled" : "dist";
+/** The checkout. ES modules inside it can import the package by name. */
+export const ROOT = path.resolve(import.meta.dirname, "../..");
 
-/** The package of that build. ES modules inside it can import it by name. */
-export const PACKAGE = BUILD === "dist" ? ROOT : path.join(ROOT, BUILD);
-
-/** The URL of a bundle, such as `index`. A process must take all its bundles from one build. */
+/** The URL of a bundle, such as `index`. */
 export const bundleUrl = (name: string): string =>
-  pathToFileURL(path.join(ROOT, BUILD, `lib/${name}.js`)).href;
+  pathToFileURL(path.join(ROOT, `dist/lib/${name}.js`)).href;
 
-export const NORNICD = path.join(ROOT, BUILD, "cmd/nornicd/main.js");
-export const LAUNCHER = path.join(ROOT, BUILD, "cmd/nornic-replication/main.js");
+export const NORNICD = path.join(ROOT, "dist/cmd/nornicd/main.js");
+export const LAUNCHER = path.join(ROOT, "dist/cmd/nornic-replication/main.js");
 /** The argument of `node --require` that replaces the SQLite drivers. */
-export const REGISTER = path.join(ROOT, BUILD, "lib/register.cjs");
-export const NORNICCTL = path.join(ROOT, BUILD, "cmd/nornicctl/main.js");
+export const REGISTER = path.join(ROOT, "dist/lib/register.cjs");
+export const NORNICCTL = path.join(ROOT, "dist/cmd/nornicctl/main.js");
 
 export type Nornicd = Server;
 

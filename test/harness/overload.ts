@@ -5,9 +5,9 @@ import { connect } from "node:net";
 import { tmpdir } from "node:os";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import { createMemoryCgroup } from "../chaos/support/memory-cgroup.js";
-import { scaled } from "../support/lane-sampling.js";
-import { type Nornicd, type NornicdOptions, ROOT, startNornicd } from "./nornicd.js";
+import { createMemoryCgroup } from "../chaos/support/memory-cgroup.ts";
+import { scaled } from "../support/lane-sampling.ts";
+import { type Nornicd, type NornicdOptions, ROOT, startNornicd } from "./nornicd.ts";
 
 export const MIB = 1024 * 1024;
 const BUDGET_BYTES = 512 * MIB;

@@ -1,6 +1,6 @@
 /** Chooses the thread placement of the nodes that a test file starts. */
 
-import { repeated } from "../support/lane-sampling.js";
+import { repeated } from "../support/lane-sampling.ts";
 
 /**
  * These files test an operator's procedures, and start many short-lived nodes. On one thread, such

@@ -1,6 +1,6 @@
 import { isMainThread, threadId } from "node:worker_threads";
-import { ReplicationError } from "../../pkg/replication/index.js";
-import { type EngineContext, serveEngines } from "../../pkg/threads/index.js";
+import { ReplicationError } from "../../pkg/replication/index.ts";
+import { type EngineContext, serveEngines } from "../../pkg/threads/index.ts";
 
 /** Indexes into a control array, which a test shares with one call. */
 export const CONTROL = { stop: 0, iterations: 1, thread: 2, returned: 3 } as const;

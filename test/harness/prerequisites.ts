@@ -11,9 +11,9 @@ import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
-import { ROOT } from "./nornicd.js";
-import { postgresProgram } from "./peers/postgres-process.js";
-import { PREVIOUS_RELEASE } from "./released-files.js";
+import { ROOT } from "./nornicd.ts";
+import { postgresProgram } from "./peers/postgres-process.ts";
+import { PREVIOUS_RELEASE } from "./released-files.ts";
 
 /** The openCypher TCK is a third-party suite and is not part of the repository. */
 export const TCK_DIRECTORY = process.env.TCK_DIR ?? "";

@@ -1,7 +1,7 @@
 /** A setup file: prints the nodes' logs when a test fails. */
 
 import { beforeEach } from "vitest";
-import { takeLogs } from "./node-logs.js";
+import { takeLogs } from "./node-logs.ts";
 
 // Files share a worker process, so drop the logs of the previous one.
 takeLogs();

@@ -1,4 +1,4 @@
-import { repeatUntil } from "./until.js";
+import { repeatUntil } from "./until.ts";
 
 /** No probe shows when a dead primary's lease expires, so only this refusal is repeated. */
 const LEASE_HELD = /run nornicctl switchover on|the arbiter holds epoch/;

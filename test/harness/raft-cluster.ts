@@ -3,9 +3,9 @@ import {
   type Environment,
   LocalCluster,
   loopbackAddresses,
-} from "../../cmd/testing/launcher/index.js";
-import { NORNICD, type Nornicd } from "./nornicd.js";
-import { until } from "./until.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { until } from "./until.ts";
 
 /** A Raft cluster whose nodes the test starts one by one. */
 export class RaftCluster extends LocalCluster {

@@ -1,10 +1,10 @@
 /** A test waits with one of these and then writes once, so that a failed write fails the test. */
 
-import type { LocalCluster } from "../../cmd/testing/launcher/index.js";
-import type { AnyReplicator } from "../../pkg/api/index.js";
-import { fetchReplicaStatus } from "../../pkg/replication/client/replica-status.js";
-import { httpRequest } from "./http-request.js";
-import { until } from "./until.js";
+import type { LocalCluster } from "../../cmd/testing/launcher/index.ts";
+import type { AnyReplicator } from "../../pkg/api/index.ts";
+import { fetchReplicaStatus } from "../../pkg/replication/client/replica-status.ts";
+import { httpRequest } from "./http-request.ts";
+import { until } from "./until.ts";
 
 const POLLS_MAX = 1_200;
 

@@ -8,9 +8,9 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import { ROOT } from "./nornicd.js";
-import { POLLS } from "./supervised.js";
-import { ignoreUnavailable, until } from "./until.js";
+import { ROOT } from "./nornicd.ts";
+import { POLLS } from "./supervised.ts";
+import { ignoreUnavailable, until } from "./until.ts";
 
 /** The command, the files and the settings of a `Machine`, apart from `PORT`. */
 export const RECORDS = {

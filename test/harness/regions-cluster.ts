@@ -7,12 +7,12 @@ import {
   loopbackAddresses,
   numberedIds,
   type Topology,
-} from "../../cmd/testing/launcher/index.js";
-import { RegionProxy } from "./faults/region-proxy.js";
-import { getJson, type HttpResponse, healthOf, httpRequest } from "./http-request.js";
-import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.js";
-import { type ProgramResult, runNode } from "./run-program.js";
-import { until } from "./until.js";
+} from "../../cmd/testing/launcher/index.ts";
+import { RegionProxy } from "./faults/region-proxy.ts";
+import { getJson, type HttpResponse, healthOf, httpRequest } from "./http-request.ts";
+import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.ts";
+import { type ProgramResult, runNode } from "./run-program.ts";
+import { until } from "./until.ts";
 
 const SKEWED_CLOCK = new URL("./faults/skewed-clock.mjs", import.meta.url);
 const PAGE = 1_000;

@@ -2,7 +2,7 @@ import { spawnSync } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { gunzipSync } from "node:zlib";
-import { ROOT } from "./nornicd.js";
+import { ROOT } from "./nornicd.ts";
 
 /** Commits whose stored data every later version opens. */
 export const RELEASES = [

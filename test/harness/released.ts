@@ -13,11 +13,10 @@ import {
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
-import { takeKernelLock } from "../../pkg/runtime/node/kernel-lock.js";
-import { BUILD, ROOT } from "./nornicd.js";
-import { precompile } from "./precompiled.js";
-import { PREVIOUS_RELEASE } from "./released-files.js";
-import { until } from "./until.js";
+import { takeKernelLock } from "../../pkg/runtime/node/kernel-lock.ts";
+import { ROOT } from "./nornicd.ts";
+import { PREVIOUS_RELEASE } from "./released-files.ts";
+import { until } from "./until.ts";
 
 const BUILD_POLLS_MAX = 12_000;
 
@@ -34,11 +33,10 @@ export async function buildReleased(root: string = ROOT): Promise<string> {
   const lock = await until("another process has built the release", tryLock, BUILD_POLLS_MAX);
   try {
     if (!existsSync(folder)) await buildInto(folder, root);
-    precompile(folder);
   } finally {
     lock.release();
   }
-  return path.join(folder, BUILD, "cmd/nornicd/main.js");
+  return path.join(folder, "dist/cmd/nornicd/main.js");
 }
 
 /** Imports an entry point of the previous release. */

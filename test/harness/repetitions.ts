@@ -4,7 +4,7 @@
  * only where the tested code is shared by the modes.
  */
 
-import type { Variants } from "./skip-repetitions.js";
+import type { Variants } from "./skip-repetitions.ts";
 
 /** For variants that share a server, or of which the first is the most complete. */
 const first = (pattern: RegExp): Variants => ({ pattern, rotates: false });

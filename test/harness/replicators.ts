@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.js";
-import type { AnyReplicator, Mode } from "../../pkg/api/index.js";
-import type { SqliteStorage } from "../../pkg/storage/index.js";
+import { loopbackAddresses, nodeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import type { AnyReplicator, Mode } from "../../pkg/api/index.ts";
+import type { SqliteStorage } from "../../pkg/storage/index.ts";
 import {
   type Environment,
   FAST_RECONNECT,
   type LogLine,
   recordingLogger,
-} from "./embedded-cluster.js";
-import { createReplicator, loadConfig, storage } from "./library.js";
-import { untilReplicating, untilServing } from "./readiness.js";
+} from "./embedded-cluster.ts";
+import { createReplicator, loadConfig, storage } from "./library.ts";
+import { untilReplicating, untilServing } from "./readiness.ts";
 
 export const WAIT = { timeout: 30_000, interval: 50 };
 

@@ -1,6 +1,6 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
-import { NORNICD } from "./nornicd.js";
+import { NORNICD } from "./nornicd.ts";
 
 export interface ProgramResult {
   readonly code: number | null;

@@ -3,10 +3,10 @@
 import { existsSync, readdirSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { clusterEnvironments, type EmbeddedMode, type Environment } from "./embedded-cluster.js";
-import { NORNICCTL, ROOT } from "./nornicd.js";
-import { isRunning, Machine, POLLS } from "./supervised.js";
-import { until } from "./until.js";
+import { clusterEnvironments, type EmbeddedMode, type Environment } from "./embedded-cluster.ts";
+import { NORNICCTL, ROOT } from "./nornicd.ts";
+import { isRunning, Machine, POLLS } from "./supervised.ts";
+import { until } from "./until.ts";
 
 const SOURCE = path.join(ROOT, "test/harness/workloads/scripted-application.cjs");
 

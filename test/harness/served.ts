@@ -2,10 +2,10 @@
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { type Environment, freePorts } from "../../cmd/testing/launcher/index.js";
-import { NORNICCTL, ROOT } from "./nornicd.js";
-import { Machine, POLLS } from "./supervised.js";
-import { until } from "./until.js";
+import { type Environment, freePorts } from "../../cmd/testing/launcher/index.ts";
+import { NORNICCTL, ROOT } from "./nornicd.ts";
+import { Machine, POLLS } from "./supervised.ts";
+import { until } from "./until.ts";
 
 export const SERVER = ["node", "server.cjs"];
 const SOURCE = path.join(ROOT, "test/harness/workloads/server-application.cjs");

@@ -1,7 +1,7 @@
 /** Reduces each group of repeated tests to one test, by the table in `repetitions.ts`. */
 
 import { type RunnerTask, type RunnerTestSuite, TestRunner } from "vitest";
-import { repeated, repetition } from "../support/lane-sampling.js";
+import { repeated, repetition } from "../support/lane-sampling.ts";
 
 export interface Variants {
   /**

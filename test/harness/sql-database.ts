@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
-import { httpRequest } from "./http-request.js";
-import { RaftCluster } from "./raft-cluster.js";
-import { untilSucceeds } from "./until.js";
+import { httpRequest } from "./http-request.ts";
+import { RaftCluster } from "./raft-cluster.ts";
+import { untilSucceeds } from "./until.ts";
 
 /** The target of the PostgreSQL client tests: a three-node cluster, or PostgreSQL itself. */
 export interface Database {

@@ -1,8 +1,8 @@
 /** Kills the writers of `Stores` at random points, and checks what each next instance finds. */
 
 import { rmSync } from "node:fs";
-import { repeated, scaled } from "../support/lane-sampling.js";
-import { type Instance, STORES, Stores } from "./stores.js";
+import { repeated, scaled } from "../support/lane-sampling.ts";
+import { type Instance, STORES, Stores } from "./stores.ts";
 
 export const STYLES = [
   "WAL",

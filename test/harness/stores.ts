@@ -4,11 +4,11 @@ import { randomInt } from "node:crypto";
 import { readFileSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { scaled } from "../support/lane-sampling.js";
-import { clusterEnvironments, type EmbeddedMode, type Environment } from "./embedded-cluster.js";
-import { ROOT } from "./nornicd.js";
-import { isRunning, Machine, POLLS, type Program } from "./supervised.js";
-import { until } from "./until.js";
+import { scaled } from "../support/lane-sampling.ts";
+import { clusterEnvironments, type EmbeddedMode, type Environment } from "./embedded-cluster.ts";
+import { ROOT } from "./nornicd.ts";
+import { isRunning, Machine, POLLS, type Program } from "./supervised.ts";
+import { until } from "./until.ts";
 
 export const STORES = ["node", "stores.cjs"];
 const SOURCE = path.join(ROOT, "test/harness/workloads/stores-application.cjs");
@@ -18,11 +18,15 @@ export type Serials = Readonly<Record<string, number>>;
 
 /** What one instance has printed so far. */
 export class Instance {
-  constructor(
-    readonly machine: Machine,
-    readonly run: Program,
-    readonly pid: number,
-  ) {}
+  readonly machine: Machine;
+  readonly run: Program;
+  readonly pid: number;
+
+  constructor(machine: Machine, run: Program, pid: number) {
+    this.machine = machine;
+    this.run = run;
+    this.pid = pid;
+  }
 
   /** The serial numbers that its last acknowledged commit followed. */
   get acknowledged(): Serials {
@@ -70,12 +74,14 @@ export class Instance {
 }
 
 export class Stores {
+  readonly styles: readonly string[];
+  readonly machines: readonly Machine[];
   readonly #seen: Instance[] = [];
 
-  private constructor(
-    readonly styles: readonly string[],
-    readonly machines: readonly Machine[],
-  ) {}
+  private constructor(styles: readonly string[], machines: readonly Machine[]) {
+    this.styles = styles;
+    this.machines = machines;
+  }
 
   /** The members are not started. */
   static async create(mode: EmbeddedMode, styles: readonly string[], settings: Environment = {}) {

@@ -6,10 +6,10 @@ import { copyFileSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } fro
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect, onTestFinished } from "vitest";
-import type { Environment } from "../../cmd/testing/launcher/index.js";
-import { scratchDirectory } from "../support/sqlite/cluster.js";
-import { LAUNCHER, ROOT } from "./nornicd.js";
-import { until } from "./until.js";
+import type { Environment } from "../../cmd/testing/launcher/index.ts";
+import { scratchDirectory } from "../support/sqlite/cluster.ts";
+import { LAUNCHER, ROOT } from "./nornicd.ts";
+import { until } from "./until.ts";
 
 export const LEDGER = ["node", "ledger.cjs"];
 /** A minute, because three members and their commands start at once. */
@@ -52,15 +52,19 @@ export class Program {
 }
 
 export class Machine {
+  readonly settings: Environment;
+  readonly wrapper: readonly string[];
   readonly directory = scratchDirectory();
   /** Every `run` of the machine, oldest first. */
   readonly runs: Program[] = [];
 
   constructor(
-    readonly settings: Environment = {},
+    settings: Environment = {},
     files: Readonly<Record<string, string>> = {},
-    readonly wrapper: readonly string[] = [],
+    wrapper: readonly string[] = [],
   ) {
+    this.settings = settings;
+    this.wrapper = wrapper;
     mkdirSync(this.at("node_modules"));
     for (const name of ["better-sqlite3", "knex"])
       symlinkSync(path.join(ROOT, "node_modules", name), this.at(`node_modules/${name}`));

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, beforeEach, expect } from "vitest";
-import type { Graph } from "../../pkg/api/index.js";
-import { run } from "../support/nornicctl.js";
-import { openGraph } from "./library.js";
+import type { Graph } from "../../pkg/api/index.ts";
+import { run } from "../support/nornicctl.ts";
+import { openGraph } from "./library.ts";
 
 const ANY_PORT = "127.0.0.1:0";
 

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { ROOT } from "./nornicd.js";
-import { checkLedger, type Machine } from "./supervised.js";
+import { ROOT } from "./nornicd.ts";
+import { checkLedger, type Machine } from "./supervised.ts";
 
 /** The files and the settings of a `Machine` whose ledger stores a file with each row. */
 export const UPLOADS = {

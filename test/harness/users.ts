@@ -1,8 +1,8 @@
 import neo4j from "neo4j-driver";
 import pg from "pg";
 import { onTestFinished } from "vitest";
-import { httpRequest } from "./http-request.js";
-import type { Nornicd } from "./nornicd.js";
+import { httpRequest } from "./http-request.ts";
+import type { Nornicd } from "./nornicd.ts";
 
 type Served = Pick<Nornicd, "url">;
 

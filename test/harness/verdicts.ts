@@ -1,9 +1,9 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import { Client } from "../../cmd/nornicctl/client.js";
-import { run } from "../support/nornicctl.js";
-import { expectNoAlert } from "./alerts.js";
-import { requires } from "./prerequisites.js";
+import { Client } from "../../cmd/nornicctl/client.ts";
+import { run } from "../support/nornicctl.ts";
+import { expectNoAlert } from "./alerts.ts";
+import { requires } from "./prerequisites.ts";
 
 /** Several refresh intervals, and far less than the minute for which an alert on a gauge waits. */
 const GAUGE_REFRESH_MS = 5_000;

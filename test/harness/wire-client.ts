@@ -1,7 +1,7 @@
 import { connect, type Socket } from "node:net";
 import type { NoticeMessage } from "pg-protocol/dist/messages.js";
-import { messageOf, requests } from "../support/sql/bare-connection.js";
-import { type DecodedMessage, ResponseDecoder } from "../support/sql/response-decoder.js";
+import { messageOf, requests } from "../support/sql/bare-connection.ts";
+import { type DecodedMessage, ResponseDecoder } from "../support/sql/response-decoder.ts";
 
 /** `<FC>` stands for that byte. */
 const bytesOf = (text: string): Buffer =>

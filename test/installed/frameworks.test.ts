@@ -3,11 +3,11 @@
 import { copyFileSync, cpSync, existsSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { beforeEach, expect, it, vi } from "vitest";
-import { testDirectory } from "../harness/access.js";
-import { ROOT } from "../harness/nornicd.js";
-import { inTerminal, POLLS_MAX, saveFiles } from "../harness/runbooks/project.js";
-import { until } from "../harness/until.js";
-import { expectHealthy } from "../harness/verdicts.js";
+import { testDirectory } from "../harness/access.ts";
+import { ROOT } from "../harness/nornicd.ts";
+import { inTerminal, POLLS_MAX, saveFiles } from "../harness/runbooks/project.ts";
+import { until } from "../harness/until.ts";
+import { expectHealthy } from "../harness/verdicts.ts";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const at = (file: string): string => path.join(cwd, file);

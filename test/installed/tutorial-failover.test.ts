@@ -5,10 +5,10 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { createClient } from "@libsql/client/http";
 import { describe, expect, it } from "vitest";
-import { testDirectory } from "../harness/access.js";
-import { inTerminal, POLLS_MAX } from "../harness/runbooks/project.js";
-import { until } from "../harness/until.js";
-import { GRAPH_PROGRAM, SEATS_PROGRAM } from "./programs.js";
+import { testDirectory } from "../harness/access.ts";
+import { inTerminal, POLLS_MAX } from "../harness/runbooks/project.ts";
+import { until } from "../harness/until.ts";
+import { GRAPH_PROGRAM, SEATS_PROGRAM } from "./programs.ts";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const PORTS = [8080, 8081, 8082];

@@ -3,9 +3,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { testDirectory } from "../harness/access.js";
-import { inTerminal } from "../harness/runbooks/project.js";
-import { SEATS_PROGRAM } from "./programs.js";
+import { testDirectory } from "../harness/access.ts";
+import { inTerminal } from "../harness/runbooks/project.ts";
+import { SEATS_PROGRAM } from "./programs.ts";
 
 const cwd = process.env.INSTALLED_PROJECT as string;
 const NODES = { standalone: 1, ha_standby: 2, raft: 3, multi_region: 2 };

@@ -2,14 +2,14 @@ import { cpSync, mkdtempSync, renameSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import type { LocalCluster } from "../../cmd/testing/launcher/index.js";
-import { HaPair } from "../harness/ha-pair.js";
-import { httpRequest } from "../harness/http-request.js";
-import { NORNICCTL } from "../harness/nornicd.js";
-import { RaftCluster } from "../harness/raft-cluster.js";
-import { untilWritable } from "../harness/readiness.js";
-import { runNode } from "../harness/run-program.js";
-import { until } from "../harness/until.js";
+import type { LocalCluster } from "../../cmd/testing/launcher/index.ts";
+import { HaPair } from "../harness/ha-pair.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { NORNICCTL } from "../harness/nornicd.ts";
+import { RaftCluster } from "../harness/raft-cluster.ts";
+import { untilWritable } from "../harness/readiness.ts";
+import { runNode } from "../harness/run-program.ts";
+import { until } from "../harness/until.ts";
 
 const newDirectory = (): string => mkdtempSync(path.join(tmpdir(), "accidents-"));
 const idsOf = (prefix: string, count: number): string[] =>

@@ -3,25 +3,25 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
-import { loadConfig } from "../../pkg/config/index.js";
-import { openArbiter } from "../../pkg/replication/arbiter/index.js";
-import type { Transport } from "../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.ts";
+import { loadConfig } from "../../pkg/config/index.ts";
+import { openArbiter } from "../../pkg/replication/arbiter/index.ts";
+import type { Transport } from "../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../pkg/runtime/index.ts";
 import {
   nodeHttpClient,
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../pkg/runtime/node/index.js";
-import { createTransport } from "../../pkg/transport/index.js";
-import { EtcdProcess } from "../harness/peers/etcd-process.js";
-import { requires } from "../harness/prerequisites.js";
-import { realTime } from "../harness/real-time.js";
-import type { CodeBlock } from "../harness/runbooks/markdown.js";
-import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
+} from "../../pkg/runtime/node/index.ts";
+import { createTransport } from "../../pkg/transport/index.ts";
+import { EtcdProcess } from "../harness/peers/etcd-process.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { realTime } from "../harness/real-time.ts";
+import type { CodeBlock } from "../harness/runbooks/markdown.ts";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.ts";
 
 const SECRET = "the secret of all pairs";
 const SERVES = "nornicd --witness";

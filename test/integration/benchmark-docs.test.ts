@@ -2,9 +2,9 @@ import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:f
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { RESULTS } from "../bench/page/parts.js";
-import { generatedFiles } from "../bench/page.js";
-import { ROOT } from "../harness/nornicd.js";
+import { RESULTS } from "../bench/page/parts.ts";
+import { generatedFiles } from "../bench/page.ts";
+import { ROOT } from "../harness/nornicd.ts";
 
 const read = (page: string) => readFileSync(path.join(ROOT, page), "utf8");
 

@@ -3,7 +3,7 @@ import path from "node:path";
 import neo4j, { type AuthToken, type Session } from "neo4j-driver";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { type ServingNode, send, startServingNode, testDirectory } from "../harness/access.js";
+import { type ServingNode, send, startServingNode, testDirectory } from "../harness/access.ts";
 
 function openSession(node: ServingNode, auth?: AuthToken): Session {
   const driver = neo4j.driver(node.bolt, auth, { disableLosslessIntegers: true });

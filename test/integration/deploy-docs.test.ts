@@ -2,10 +2,10 @@ import { copyFileSync, readFileSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/index.js";
-import { untilArchived } from "../harness/backup-rounds.js";
-import { httpRequest } from "../harness/http-request.js";
-import { requires } from "../harness/prerequisites.js";
+import { freePorts } from "../../cmd/testing/launcher/index.ts";
+import { untilArchived } from "../harness/backup-rounds.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { requires } from "../harness/prerequisites.ts";
 import {
   exampleProject,
   readExample,
@@ -13,12 +13,12 @@ import {
   startMember,
   upload,
   workOnVolume,
-} from "../harness/runbooks/example-application.js";
-import { Machines } from "../harness/runbooks/machines.js";
-import type { CodeBlock } from "../harness/runbooks/markdown.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
-import { expectHealthy } from "../harness/verdicts.js";
+} from "../harness/runbooks/example-application.ts";
+import { Machines } from "../harness/runbooks/machines.ts";
+import type { CodeBlock } from "../harness/runbooks/markdown.ts";
+import { Runbook } from "../harness/runbooks/runbook.ts";
+import { until } from "../harness/until.ts";
+import { expectHealthy } from "../harness/verdicts.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const SHOWN = { time: "2026-03-01T14:05:00Z", proxy: "127.0.0.1:8000" };

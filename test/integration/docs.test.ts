@@ -1,17 +1,17 @@
 import { existsSync, readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it } from "vitest";
-import { BACKUP_LIMITS } from "../../pkg/backup/limits.js";
-import { MODES } from "../../pkg/replication/replicator.js";
-import { ENTRY_LIMITS } from "../../pkg/sqlite/limits.js";
-import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.js";
-import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.js";
-import { STORAGE_LIMITS } from "../../pkg/storage/limits.js";
-import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.js";
-import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.js";
-import { runNode } from "../harness/run-program.js";
-import { anchors, commandTexts } from "../harness/runbooks/markdown.js";
-import { run } from "../support/nornicctl.js";
+import { BACKUP_LIMITS } from "../../pkg/backup/limits.ts";
+import { MODES } from "../../pkg/replication/replicator.ts";
+import { ENTRY_LIMITS } from "../../pkg/sqlite/limits.ts";
+import { MACHINE_LIMITS } from "../../pkg/state-machine/limits.ts";
+import { REGION_LIMITS } from "../../pkg/storage/crdt/limits.ts";
+import { STORAGE_LIMITS } from "../../pkg/storage/limits.ts";
+import { OBJECT_LIMITS } from "../../pkg/storage/objects/limits.ts";
+import { NORNICCTL, NORNICD, ROOT } from "../harness/nornicd.ts";
+import { runNode } from "../harness/run-program.ts";
+import { anchors, commandTexts } from "../harness/runbooks/markdown.ts";
+import { run } from "../support/nornicctl.ts";
 
 const read = (file: string): string => readFileSync(path.join(ROOT, file), "utf8");
 

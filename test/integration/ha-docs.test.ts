@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { getJson, httpRequest } from "../harness/http-request.js";
-import { requires } from "../harness/prerequisites.js";
-import { forcePromotion } from "../harness/promotion.js";
-import { untilOk } from "../harness/readiness.js";
-import { Machines } from "../harness/runbooks/machines.js";
-import type { CodeBlock } from "../harness/runbooks/markdown.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
-import { run } from "../support/nornicctl.js";
+import { getJson, httpRequest } from "../harness/http-request.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { forcePromotion } from "../harness/promotion.ts";
+import { untilOk } from "../harness/readiness.ts";
+import { Machines } from "../harness/runbooks/machines.ts";
+import type { CodeBlock } from "../harness/runbooks/markdown.ts";
+import { Runbook } from "../harness/runbooks/runbook.ts";
+import { until } from "../harness/until.ts";
+import { run } from "../support/nornicctl.ts";
 
 const PAGE = "docs/operations/standby.md";
 /** The page's witness settings, for a separate machine. */

@@ -1,6 +1,6 @@
 import { it } from "vitest";
-import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
-import { TransferNode } from "../harness/transfer.js";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.ts";
+import { TransferNode } from "../harness/transfer.ts";
 
 const node = new TransferNode();
 

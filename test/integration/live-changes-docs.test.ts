@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, describe, it } from "vitest";
-import { requires } from "../harness/prerequisites.js";
-import { DISTINCT_KINDS, KINDS, LiveChanges } from "../harness/runbooks/live-changes.js";
-import { repeated } from "../support/lane-sampling.js";
+import { requires } from "../harness/prerequisites.ts";
+import { DISTINCT_KINDS, KINDS, LiveChanges } from "../harness/runbooks/live-changes.ts";
+import { repeated } from "../support/lane-sampling.ts";
 
 describe.each(repeated(DISTINCT_KINDS, KINDS))(
   "docs/operations/security.md: in $name, under writes,",

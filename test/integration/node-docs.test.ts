@@ -4,13 +4,13 @@ import { mkdtempSync, readdirSync, renameSync, rmdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { NodeVolumes } from "../harness/faults/full-disk.js";
-import { httpRequest } from "../harness/http-request.js";
-import { requires } from "../harness/prerequisites.js";
-import { untilOk } from "../harness/readiness.js";
-import { Machines } from "../harness/runbooks/machines.js";
-import type { CodeBlock } from "../harness/runbooks/markdown.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
+import { NodeVolumes } from "../harness/faults/full-disk.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { untilOk } from "../harness/readiness.ts";
+import { Machines } from "../harness/runbooks/machines.ts";
+import type { CodeBlock } from "../harness/runbooks/markdown.ts";
+import { Runbook } from "../harness/runbooks/runbook.ts";
 
 const PAGE = "docs/operations/incidents.md";
 const BACKUP_PAGE = "docs/operations/backup-restore.md";

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { loadConfig } from "../../pkg/config/index.js";
-import { requires } from "../harness/prerequisites.js";
-import { RegionsCluster } from "../harness/regions-cluster.js";
-import { installPrograms, Runbook } from "../harness/runbooks/runbook.js";
-import { expectHealthy } from "../harness/verdicts.js";
-import { run } from "../support/nornicctl.js";
+import { loadConfig } from "../../pkg/config/index.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { RegionsCluster } from "../harness/regions-cluster.ts";
+import { installPrograms, Runbook } from "../harness/runbooks/runbook.ts";
+import { expectHealthy } from "../harness/verdicts.ts";
+import { run } from "../support/nornicctl.ts";
 
 const PAGE = "docs/operations/regions.md";
 

@@ -4,14 +4,14 @@ import { pathToFileURL } from "node:url";
 import neo4j from "neo4j-driver";
 import ts from "typescript";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import type { RaftReplicator } from "../../pkg/api/index.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { openReplicator, storage } from "../harness/library.js";
-import { ROOT } from "../harness/nornicd.js";
-import { runNode } from "../harness/run-program.js";
-import { codeBlocks } from "../harness/runbooks/markdown.js";
-import { inTerminal, linkedProject } from "../harness/runbooks/project.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import type { RaftReplicator } from "../../pkg/api/index.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { openReplicator, storage } from "../harness/library.ts";
+import { ROOT } from "../harness/nornicd.ts";
+import { runNode } from "../harness/run-program.ts";
+import { codeBlocks } from "../harness/runbooks/markdown.ts";
+import { inTerminal, linkedProject } from "../harness/runbooks/project.ts";
 
 const read = (file: string) => readFileSync(path.join(ROOT, file), "utf8");
 const example = (page: string, call: string) =>

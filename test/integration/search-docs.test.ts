@@ -3,8 +3,8 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
-import { ROOT } from "../harness/nornicd.js";
-import { codeBlocks } from "../harness/runbooks/markdown.js";
+import { ROOT } from "../harness/nornicd.ts";
+import { codeBlocks } from "../harness/runbooks/markdown.ts";
 
 it("the search guide's program prints the output shown, also on a second run", async () => {
   const page = readFileSync(path.join(ROOT, "docs/database/search.md"), "utf8");

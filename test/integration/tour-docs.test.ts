@@ -4,11 +4,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { BUILD, type Nornicd, ROOT, startNornicd } from "../harness/nornicd.js";
-import { requires } from "../harness/prerequisites.js";
-import { type CodeBlock, codeBlocks } from "../harness/runbooks/markdown.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
-import { until } from "../harness/until.js";
+import { type Nornicd, ROOT, startNornicd } from "../harness/nornicd.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { type CodeBlock, codeBlocks } from "../harness/runbooks/markdown.ts";
+import { Runbook } from "../harness/runbooks/runbook.ts";
+import { until } from "../harness/until.ts";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "readme-tour-"));
@@ -64,7 +64,7 @@ describe("the first program of each entry point", () => {
 
   async function runExample(call: string, prepare = (text: string) => text): Promise<string> {
     const { text } = examples.find((one) => one.text.includes(call)) as CodeBlock;
-    const file = path.join(ROOT, BUILD, `readme-example-${process.pid}.mjs`);
+    const file = path.join(ROOT, `dist/readme-example-${process.pid}.mjs`);
     writeFileSync(file, prepare(text));
     try {
       const cwd = mkdtempSync(path.join(folder, "readme-"));

@@ -1,12 +1,12 @@
 import { mkdtempSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import { requires } from "../harness/prerequisites.js";
-import { exampleProject, readExample } from "../harness/runbooks/example-application.js";
-import { inTerminal, type Terminal } from "../harness/runbooks/project.js";
-import { Runbook } from "../harness/runbooks/runbook.js";
-import { expectHealthy } from "../harness/verdicts.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import { requires } from "../harness/prerequisites.ts";
+import { exampleProject, readExample } from "../harness/runbooks/example-application.ts";
+import { inTerminal, type Terminal } from "../harness/runbooks/project.ts";
+import { Runbook } from "../harness/runbooks/runbook.ts";
+import { expectHealthy } from "../harness/verdicts.ts";
 
 const PAGE = "docs/tutorial.md";
 const FIRST_TERMINAL = "# in the first terminal\n";

@@ -1,5 +1,5 @@
-import type { Arguments } from "./arguments.js";
-import type { ScenarioContext } from "./context.js";
+import type { Arguments } from "./arguments.ts";
+import type { ScenarioContext } from "./context.ts";
 
 /** A script command. Its output is one deterministic line. */
 export interface Command {

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Agent, request } from "undici";
-import type { ReplicatorClient } from "../../pkg/replication/index.js";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/index.js";
-import { Links } from "./links.js";
-import { Member } from "./member.js";
+import type { ReplicatorClient } from "../../pkg/replication/index.ts";
+import { systemClock, systemTimers } from "../../pkg/runtime/node/index.ts";
+import { Links } from "./links.ts";
+import { Member } from "./member.ts";
 
 const WAIT_TIMEOUT_MS = 60_000;
 const POLL_INTERVAL_MS = 25;

@@ -1,6 +1,6 @@
 import { existsSync, readdirSync, readFileSync } from "node:fs";
-import { systemClock } from "../../pkg/runtime/node/time.js";
-import type { Arguments } from "./arguments.js";
+import { systemClock } from "../../pkg/runtime/node/time.ts";
+import type { Arguments } from "./arguments.ts";
 
 /** Bounds on the duration of a command's writes. Null means unbounded. */
 export interface Bounds {

@@ -1,6 +1,6 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
-import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { FrameParser } from "../../pkg/transport/index.js";
+import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.ts";
+import { FrameParser } from "../../pkg/transport/index.ts";
 
 const HOST = "127.0.0.1";
 const HELLO_BYTES_MAX = 64 * 1024;

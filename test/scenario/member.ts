@@ -1,9 +1,9 @@
 import path from "node:path";
-import { freePorts } from "../../cmd/testing/launcher/free-ports.js";
-import type { RunningServer } from "../../pkg/database/server/index.js";
-import { type LogLine, recordingLogger } from "../harness/embedded-cluster.js";
-import type { Links } from "./links.js";
-import { program, THREAD_SETTINGS } from "./program.js";
+import { freePorts } from "../../cmd/testing/launcher/free-ports.ts";
+import type { RunningServer } from "../../pkg/database/server/index.ts";
+import { type LogLine, recordingLogger } from "../harness/embedded-cluster.ts";
+import type { Links } from "./links.ts";
+import { program, THREAD_SETTINGS } from "./program.ts";
 
 /** Short timeouts for a cluster on loopback. */
 const FAST: Readonly<Record<string, string>> = {

@@ -1,3 +1,3 @@
-import { runScripts } from "./run-scripts.js";
+import { runScripts } from "./run-scripts.ts";
 
 runScripts("modes");

@@ -2,13 +2,13 @@ import { readFileSync } from "node:fs";
 import { type Profiler, Session } from "node:inspector/promises";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { modeEnvironment } from "../../cmd/testing/launcher/index.js";
-import { openStateMachine } from "../../pkg/api/index.js";
-import { clusterEnvironments } from "../harness/embedded-cluster.js";
-import { httpRequest } from "../harness/http-request.js";
-import { until } from "../harness/until.js";
-import { set, store } from "../support/release-cluster.js";
-import { ScenarioContext } from "./context.js";
+import { modeEnvironment } from "../../cmd/testing/launcher/index.ts";
+import { openStateMachine } from "../../pkg/api/index.ts";
+import { clusterEnvironments } from "../harness/embedded-cluster.ts";
+import { httpRequest } from "../harness/http-request.ts";
+import { until } from "../harness/until.ts";
+import { set, store } from "../support/release-cluster.ts";
+import { ScenarioContext } from "./context.ts";
 
 /** Sequential writes, so that no two share a batch. */
 const WRITES = 40;
@@ -42,8 +42,7 @@ function countCalls(scripts: readonly Profiler.ScriptCoverage[]): ReadonlyMap<st
   const calls = new Map<string, number>();
   const root = fileURLToPath(new URL("../../", import.meta.url));
   for (const { url, functions } of scripts) {
-    const loaded = url.replace("file://", "").replace(root, "");
-    const file = loaded.replace(/^dist\/modules\/(.*)\.js$/, "$1.ts");
+    const file = url.replace("file://", "").replace(root, "");
     for (const { functionName, ranges } of functions) {
       const key = `${file} ${functionName}`;
       calls.set(key, (calls.get(key) ?? 0) + (ranges[0]?.count ?? 0));

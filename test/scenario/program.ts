@@ -4,6 +4,6 @@ export const IS_SINGLE_THREADED = process.env.SCENARIO_THREADS === "single";
 
 export const THREAD_SETTINGS = IS_SINGLE_THREADED ? { NORNICDB_CLUSTER_THREADS: "single" } : {};
 
-export const program: typeof import("../harness/server-program.js") = IS_SINGLE_THREADED
-  ? await import("../harness/server-program.js")
+export const program: typeof import("../harness/server-program.ts") = IS_SINGLE_THREADED
+  ? await import("../harness/server-program.ts")
   : await import(new URL("../../dist/lib/own-server.js", import.meta.url).href);

@@ -1,4 +1,4 @@
-import type { ScenarioContext } from "./context.js";
+import type { ScenarioContext } from "./context.ts";
 
 const ROLE = /\b(leader|follower)\(([\w,]+)\)/;
 

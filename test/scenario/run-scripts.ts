@@ -2,11 +2,11 @@ import { readdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { Arguments } from "./arguments.js";
-import { COMMANDS } from "./commands/index.js";
-import { ScenarioContext } from "./context.js";
-import { IS_SINGLE_THREADED } from "./program.js";
-import { resolveRole } from "./roles.js";
+import { Arguments } from "./arguments.ts";
+import { COMMANDS } from "./commands/index.ts";
+import { ScenarioContext } from "./context.ts";
+import { IS_SINGLE_THREADED } from "./program.ts";
+import { resolveRole } from "./roles.ts";
 import {
   parseScript,
   renderScript,
@@ -14,7 +14,7 @@ import {
   type Step,
   scenariosOf,
   setUpOf,
-} from "./script.js";
+} from "./script.ts";
 
 const SCRIPTS = path.join(path.dirname(fileURLToPath(import.meta.url)), "scripts");
 const FOLDERS = readdirSync(SCRIPTS);

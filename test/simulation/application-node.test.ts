@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { delay } from "../../pkg/runtime/index.js";
-import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
-import { defineStateMachine, type LeaderContext } from "../../pkg/state-machine/index.js";
-import { MachineCluster } from "../support/machine-cluster.js";
+import { delay } from "../../pkg/runtime/index.ts";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.ts";
+import { defineStateMachine, type LeaderContext } from "../../pkg/state-machine/index.ts";
+import { MachineCluster } from "../support/machine-cluster.ts";
 
 const REPLICATED = ["raft", "ha_standby"] as const;
 const MODES = ["standalone", ...REPLICATED] as const;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.js";
-import type { Arbiter, LeaseResponse } from "../../pkg/replication/ports/index.js";
-import { runsOf } from "../support/lane-sampling.js";
-import { WitnessSimulation } from "./support/witness-simulation.js";
+import { type NodeId, parseNodeId, toTerm } from "../../pkg/base/index.ts";
+import type { Arbiter, LeaseResponse } from "../../pkg/replication/ports/index.ts";
+import { runsOf } from "../support/lane-sampling.ts";
+import { WitnessSimulation } from "./support/witness-simulation.ts";
 
 const COUNT = runsOf(40);
 const SEED = Number(process.env.SIM_SEED ?? 1);

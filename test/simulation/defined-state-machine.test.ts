@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { keyValue } from "../../examples/key-value/key-value.js";
-import { loadConfig } from "../../pkg/config/index.js";
-import { defineStateMachine, type StateMachineDefinition } from "../../pkg/state-machine/index.js";
-import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
-import { type LogLine, recordingLogger } from "../harness/embedded-cluster.js";
-import { type NodeTime, SimDisk, SimNetwork, seededRandom, VirtualTime } from "../support/index.js";
+import { keyValue } from "../../examples/key-value/key-value.ts";
+import { loadConfig } from "../../pkg/config/index.ts";
+import { defineStateMachine, type StateMachineDefinition } from "../../pkg/state-machine/index.ts";
+import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.ts";
+import { type LogLine, recordingLogger } from "../harness/embedded-cluster.ts";
+import { type NodeTime, SimDisk, SimNetwork, seededRandom, VirtualTime } from "../support/index.ts";
 
 const put = (key: string, value = "v") => ({ op: "put", key, value }) as const;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { RaftReplicator } from "../../pkg/api/index.js";
-import { MachineCluster } from "../support/machine-cluster.js";
+import type { RaftReplicator } from "../../pkg/api/index.ts";
+import { MachineCluster } from "../support/machine-cluster.ts";
 
 const ROUND_MS = 35_000;
 

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.js";
-import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
-import type { EmbeddedMode } from "../harness/embedded-cluster.js";
-import { ReleaseCluster, type Store, set, store } from "../support/release-cluster.js";
+import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.ts";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.ts";
+import type { EmbeddedMode } from "../harness/embedded-cluster.ts";
+import { ReleaseCluster, type Store, set, store } from "../support/release-cluster.ts";
 
 const keys = ({ values }: Readonly<Store>) => [...values.keys()].sort();
 

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { NO_POSITION, toLogIndex, toTerm } from "../../pkg/base/index.js";
-import { ACK_DELAY_MS } from "../../pkg/replication/ha-standby/delayed-acks.js";
-import type { HaMessage } from "../../pkg/replication/ha-standby/messages.js";
-import { HaPeers } from "../../pkg/replication/ha-standby/peers.js";
-import type { LogStore } from "../../pkg/replication/ports/index.js";
-import { VirtualTime } from "../support/index.js";
-import { id, TransportSimulation } from "./transport-simulation.js";
+import { NO_POSITION, toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import { ACK_DELAY_MS } from "../../pkg/replication/ha-standby/delayed-acks.ts";
+import type { HaMessage } from "../../pkg/replication/ha-standby/messages.ts";
+import { HaPeers } from "../../pkg/replication/ha-standby/peers.ts";
+import type { LogStore } from "../../pkg/replication/ports/index.ts";
+import { VirtualTime } from "../support/index.ts";
+import { id, TransportSimulation } from "./transport-simulation.ts";
 
 const epoch = toTerm(1);
 const SETTLE_MS = 100;

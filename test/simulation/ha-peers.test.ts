@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { NO_POSITION, toTerm } from "../../pkg/base/index.js";
-import { HaPeers } from "../../pkg/replication/ha-standby/peers.js";
-import { helloMessage } from "../../pkg/replication/ha-standby/wire/index.js";
-import type { LogStore } from "../../pkg/replication/ports/index.js";
-import { id, TransportSimulation } from "./transport-simulation.js";
+import { NO_POSITION, toTerm } from "../../pkg/base/index.ts";
+import { HaPeers } from "../../pkg/replication/ha-standby/peers.ts";
+import { helloMessage } from "../../pkg/replication/ha-standby/wire/index.ts";
+import type { LogStore } from "../../pkg/replication/ports/index.ts";
+import { id, TransportSimulation } from "./transport-simulation.ts";
 
 const BACKOFF_MS = 4_000;
 

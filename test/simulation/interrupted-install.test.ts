@@ -1,8 +1,8 @@
 import { beforeAll, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.js";
-import { createMemoryStorage, encodeOperations } from "../../pkg/storage/index.js";
-import { preloadModes } from "../../pkg/wiring/create-replicator.js";
-import { ConfiguredNodes } from "./raft/configured-nodes.js";
+import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.ts";
+import { createMemoryStorage, encodeOperations } from "../../pkg/storage/index.ts";
+import { preloadModes } from "../../pkg/wiring/create-replicator.ts";
+import { ConfiguredNodes } from "./raft/configured-nodes.ts";
 
 const PAIR = { MODE: "ha_standby", HA_SYNC_MODE: "async", HA_AUTO_FAILOVER: "false" };
 const MODES = [

@@ -1,8 +1,8 @@
 import assert from "node:assert/strict";
 import { expect, it } from "vitest";
-import { type SimulationRandom, simulate } from "../../cmd/testing/index.js";
-import type { CommandContext, StateMachineDefinition } from "../../pkg/state-machine/index.js";
-import { runsOf, scaled } from "../support/lane-sampling.js";
+import { type SimulationRandom, simulate } from "../../cmd/testing/index.ts";
+import type { CommandContext, StateMachineDefinition } from "../../pkg/state-machine/index.ts";
+import { runsOf, scaled } from "../support/lane-sampling.ts";
 
 interface Queue {
   waiting: Map<string, unknown>;

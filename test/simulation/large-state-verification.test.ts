@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
-import { type Release, ReleaseCluster, set, store } from "../support/release-cluster.js";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.ts";
+import { type Release, ReleaseCluster, set, store } from "../support/release-cluster.ts";
 
 const RECORDS = 60_000;
 /** No simulated time passes in a step of the hash, so the test supplies the cost. */

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import { toLogIndex } from "../../pkg/base/index.js";
-import { type Entry, LogError } from "../../pkg/replication/ports/index.js";
-import type { SegmentedLog } from "../../pkg/wal/index.js";
-import { settle } from "../support/index.js";
+import { toLogIndex } from "../../pkg/base/index.ts";
+import { type Entry, LogError } from "../../pkg/replication/ports/index.ts";
+import type { SegmentedLog } from "../../pkg/wal/index.ts";
+import { settle } from "../support/index.ts";
 import {
   crashingFileSystem,
   entry,
@@ -11,7 +11,7 @@ import {
   newLogFixture,
   openLog,
   text,
-} from "./log-fixture.js";
+} from "./log-fixture.ts";
 
 const SMALL = { segmentBytesMax: 500 };
 

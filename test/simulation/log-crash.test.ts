@@ -1,9 +1,9 @@
 import { describe, expect, test } from "vitest";
-import { toLogIndex, toTerm } from "../../pkg/base/index.js";
-import { type Entry, type HardState, LogError } from "../../pkg/replication/ports/index.js";
-import type { SegmentedLog } from "../../pkg/wal/index.js";
-import { type SeededRandom, seededRandom, settle } from "../support/index.js";
-import { runsOf } from "../support/lane-sampling.js";
+import { toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import { type Entry, type HardState, LogError } from "../../pkg/replication/ports/index.ts";
+import type { SegmentedLog } from "../../pkg/wal/index.ts";
+import { type SeededRandom, seededRandom, settle } from "../support/index.ts";
+import { runsOf } from "../support/lane-sampling.ts";
 import {
   crashingFileSystem,
   entry,
@@ -14,7 +14,7 @@ import {
   newLogFixture,
   openLog,
   sameHardState,
-} from "./log-fixture.js";
+} from "./log-fixture.ts";
 
 const SEEDS = runsOf(500);
 

@@ -1,14 +1,14 @@
-import { type LogIndex, type NodeId, type Term, toLogIndex, toTerm } from "../../pkg/base/index.js";
-import type { Entry, HardState } from "../../pkg/replication/ports/index.js";
+import { type LogIndex, type NodeId, type Term, toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import type { Entry, HardState } from "../../pkg/replication/ports/index.ts";
 import {
   type File,
   type FileSystem,
   type Logger,
   noMetrics,
   silentLogger,
-} from "../../pkg/runtime/index.js";
-import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.js";
-import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
+} from "../../pkg/runtime/index.ts";
+import { openSegmentedLog, type SegmentedLog } from "../../pkg/wal/index.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
 
 export const DIRECTORY = "/data/log";
 

@@ -1,10 +1,10 @@
 import { describe, expect, test } from "vitest";
-import { toLogIndex, toTerm } from "../../pkg/base/index.js";
-import { type Entry, LogError } from "../../pkg/replication/ports/index.js";
-import type { FileSystem } from "../../pkg/runtime/index.js";
-import type { SegmentedLog } from "../../pkg/wal/index.js";
-import { SECTOR_BYTES, seededRandom, settle } from "../support/index.js";
-import { runsOf } from "../support/lane-sampling.js";
+import { toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import { type Entry, LogError } from "../../pkg/replication/ports/index.ts";
+import type { FileSystem } from "../../pkg/runtime/index.ts";
+import type { SegmentedLog } from "../../pkg/wal/index.ts";
+import { SECTOR_BYTES, seededRandom, settle } from "../support/index.ts";
+import { runsOf } from "../support/lane-sampling.ts";
 import {
   entry,
   hardState,
@@ -14,7 +14,7 @@ import {
   sameHardState,
   text,
   withFiles,
-} from "./log-fixture.js";
+} from "./log-fixture.ts";
 
 const SEEDS = runsOf(300);
 

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { keyValue } from "../../examples/key-value/key-value.js";
-import type { ReplicatorClient } from "../../pkg/replication/index.js";
-import { MachineCluster } from "../support/machine-cluster.js";
+import { keyValue } from "../../examples/key-value/key-value.ts";
+import type { ReplicatorClient } from "../../pkg/replication/index.ts";
+import { MachineCluster } from "../support/machine-cluster.ts";
 
 const WEEK_MS = 7 * 24 * 3_600_000;
 

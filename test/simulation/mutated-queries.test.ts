@@ -1,8 +1,8 @@
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { expect, it } from "vitest";
-import { findCrashes } from "../support/cypher/mutated-queries.js";
-import { runsOf } from "../support/lane-sampling.js";
+import { findCrashes } from "../support/cypher/mutated-queries.ts";
+import { runsOf } from "../support/lane-sampling.ts";
 
 /** `SIM_SEED` sets the seed, and `SIM_COUNT` the number of queries. */
 const SEED = Number(process.env.SIM_SEED ?? 1);

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { WITNESS } from "../../pkg/simulation/topology.js";
-import { ReleaseCluster, set, store } from "../support/release-cluster.js";
+import { WITNESS } from "../../pkg/simulation/topology.ts";
+import { ReleaseCluster, set, store } from "../support/release-cluster.ts";
 
 const AT_ONE = { NORNICDB_CLUSTER_READ_CONSISTENCY: "ONE" };
 const keysOn = (cluster: ReleaseCluster, name: string): Promise<string[]> =>

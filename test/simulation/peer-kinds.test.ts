@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.js";
-import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
-import { DEFINED_KIND } from "../../pkg/wiring/kinds/defined.js";
-import { OWN_KIND, ownKind } from "../../pkg/wiring/kinds/own.js";
-import { openRegionStore } from "./accidents/stores.js";
-import { ConfiguredNodes, type Program } from "./raft/configured-nodes.js";
+import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.ts";
+import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.ts";
+import { DEFINED_KIND } from "../../pkg/wiring/kinds/defined.ts";
+import { OWN_KIND, ownKind } from "../../pkg/wiring/kinds/own.ts";
+import { openRegionStore } from "./accidents/stores.ts";
+import { ConfiguredNodes, type Program } from "./raft/configured-nodes.ts";
 
 const SETTLE_MS = 6_000;
 const OTHER: Program = { kind: DEFINED_KIND };

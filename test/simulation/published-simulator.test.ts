@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { simulate } from "../../cmd/testing/index.js";
-import { example } from "../support/key-value-workload.js";
-import { runsOf } from "../support/lane-sampling.js";
+import { simulate } from "../../cmd/testing/index.ts";
+import { example } from "../support/key-value-workload.ts";
+import { runsOf } from "../support/lane-sampling.ts";
 
 describe("the key-value example", () => {
   it.each([

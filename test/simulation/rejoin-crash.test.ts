@@ -1,12 +1,12 @@
 import { dirname } from "node:path";
 import { expect, test } from "vitest";
-import { loadOrCreateIdentity, readIdentity } from "../../pkg/data-dir/identity.js";
-import { pendingRejoin, rejoinIfPending, requestRejoin } from "../../pkg/data-dir/rejoin.js";
-import { listSetAside } from "../../pkg/replication/set-aside/index.js";
-import { replaceFile } from "../../pkg/runtime/files.js";
-import { type FileSystem, silentLogger } from "../../pkg/runtime/index.js";
-import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { crashingFileSystem } from "./log-fixture.js";
+import { loadOrCreateIdentity, readIdentity } from "../../pkg/data-dir/identity.ts";
+import { pendingRejoin, rejoinIfPending, requestRejoin } from "../../pkg/data-dir/rejoin.ts";
+import { listSetAside } from "../../pkg/replication/set-aside/index.ts";
+import { replaceFile } from "../../pkg/runtime/files.ts";
+import { type FileSystem, silentLogger } from "../../pkg/runtime/index.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
+import { crashingFileSystem } from "./log-fixture.ts";
 
 const DIRECTORIES = { dataDir: "/data", replicationDir: "/log" };
 const MOVED = [

@@ -8,9 +8,9 @@ import {
   type Position,
   toLogIndex,
   toTerm,
-} from "../../pkg/base/index.js";
-import { Scrubber } from "../../pkg/replication/driver/scrubber.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
+} from "../../pkg/base/index.ts";
+import { Scrubber } from "../../pkg/replication/driver/scrubber.ts";
+import { ReplicationError } from "../../pkg/replication/index.ts";
 import {
   damageText,
   type Entry,
@@ -18,21 +18,21 @@ import {
   type PeerMessage,
   type SnapshotReader,
   StateMachineError,
-} from "../../pkg/replication/ports/index.js";
-import type { IncomingSnapshot } from "../../pkg/replication/snapshot/index.js";
-import { ReplaceableState, Verification } from "../../pkg/replication/verification/index.js";
-import { type Logger, noMetrics } from "../../pkg/runtime/index.js";
-import { settle } from "../../pkg/simulation/settle.js";
+} from "../../pkg/replication/ports/index.ts";
+import type { IncomingSnapshot } from "../../pkg/replication/snapshot/index.ts";
+import { ReplaceableState, Verification } from "../../pkg/replication/verification/index.ts";
+import { type Logger, noMetrics } from "../../pkg/runtime/index.ts";
+import { settle } from "../../pkg/simulation/settle.ts";
 import {
   createMemoryStorage,
   type Operation,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
-import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { type Rot, rot } from "./rot.js";
-import { simSetAside } from "./support/sim-set-aside.js";
+} from "../../pkg/storage/index.ts";
+import { Entries } from "../contract/entries.ts";
+import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
+import { type Rot, rot } from "./rot.ts";
+import { simSetAside } from "./support/sim-set-aside.ts";
 
 /** Injected bugs that the checks must detect. Each disables one defence. */
 export type InjectedBug = "no scrub" | "rows unchecked" | "corruption unreported";

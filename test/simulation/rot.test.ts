@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import type { NodeId } from "../../pkg/base/index.js";
-import { ROTS } from "./rot.js";
-import { BitRotCluster, type Corruption, type InjectedBug, SCRUBBED_MS } from "./rot-cluster.js";
+import type { NodeId } from "../../pkg/base/index.ts";
+import { ROTS } from "./rot.ts";
+import { BitRotCluster, type Corruption, type InjectedBug, SCRUBBED_MS } from "./rot-cluster.ts";
 
 const SEEDS = Number(process.env.SIM_COUNT ?? 1);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);

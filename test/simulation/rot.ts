@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../support/index.js";
+import type { SeededRandom } from "../support/index.ts";
 
 /** Kinds of silent corruption that disks, memory and controllers cause in files at rest. */
 export const ROTS = ["bit", "page", "swap", "old"] as const;

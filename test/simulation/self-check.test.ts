@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { needsAttention } from "../../pkg/replication/health/verdict.js";
+import { needsAttention } from "../../pkg/replication/health/verdict.ts";
 import {
   type Release,
   ReleaseCluster,
   type Store,
   set,
   store,
-} from "../support/release-cluster.js";
+} from "../support/release-cluster.ts";
 
 const SETTINGS = { NORNICDB_CLUSTER_RAFT_TRAILING_LOGS: "0" };
 const keys = ({ values }: Readonly<Store>): string => [...values.keys()].sort().join("");

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ReleaseCluster, store } from "../support/release-cluster.js";
+import { ReleaseCluster, store } from "../support/release-cluster.ts";
 
 it("MR-69 both nodes of a pair report another sync mode until it is corrected", async () => {
   const cluster = await ReleaseCluster.of("ha_standby", store);

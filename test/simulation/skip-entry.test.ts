@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { readProgress } from "../../pkg/replication/skip/apply-progress.js";
-import { skipEntry } from "../../pkg/wiring/skip/skip-entry.js";
+import { readProgress } from "../../pkg/replication/skip/apply-progress.ts";
+import { skipEntry } from "../../pkg/wiring/skip/skip-entry.ts";
 import {
   store as aborting,
   type Release,
   ReleaseCluster,
   set,
-} from "../support/release-cluster.js";
+} from "../support/release-cluster.ts";
 
 const store: Release = { ...aborting, onException: "stop" };
 const POISON = set(5 as never);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { encodeOperations } from "../../pkg/storage/index.js";
-import { bytesOf } from "./accidents/stores.js";
-import { startRegions } from "./failover/deployments.js";
-import { ConfiguredNodes } from "./raft/configured-nodes.js";
+import { encodeOperations } from "../../pkg/storage/index.ts";
+import { bytesOf } from "./accidents/stores.ts";
+import { startRegions } from "./failover/deployments.ts";
+import { ConfiguredNodes } from "./raft/configured-nodes.ts";
 
 const MB = 1_000_000;
 /** Bytes per millisecond. */

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { invariant, type NodeId, toTerm } from "../../pkg/base/index.js";
-import type { CallOptions, PeerMessage } from "../../pkg/replication/ports/index.js";
+import { invariant, type NodeId, toTerm } from "../../pkg/base/index.ts";
+import type { CallOptions, PeerMessage } from "../../pkg/replication/ports/index.ts";
 import {
   type ReceivedSnapshot,
   SNAPSHOT_LIMITS,
@@ -8,18 +8,18 @@ import {
   SnapshotReceiver,
   SnapshotSender,
   type SnapshotSenderDeps,
-} from "../../pkg/replication/snapshot/index.js";
-import type { LogFields, Logger } from "../../pkg/runtime/index.js";
-import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
-import { decodeEnvelope, encodeFrame } from "../../pkg/transport/index.js";
-import { Entries } from "../contract/entries.js";
+} from "../../pkg/replication/snapshot/index.ts";
+import type { LogFields, Logger } from "../../pkg/runtime/index.ts";
+import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.ts";
+import { decodeEnvelope, encodeFrame } from "../../pkg/transport/index.ts";
+import { Entries } from "../contract/entries.ts";
 import {
   type NodeTime,
   type SeededRandom,
   SimDisk,
   seededRandom,
   VirtualTime,
-} from "../support/index.js";
+} from "../support/index.ts";
 
 export const LIMITS: SnapshotLimits = {
   ...SNAPSHOT_LIMITS,

@@ -1,12 +1,12 @@
 import { hash } from "node:crypto";
 import { crc32 } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import { type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.js";
-import { unreservedBytes } from "../../pkg/replication/ports/disk-space.js";
-import type { PeerMessage } from "../../pkg/replication/ports/index.js";
-import type { SnapshotRequest } from "../../pkg/replication/snapshot/core/messages.js";
-import { readFile } from "../../pkg/runtime/files.js";
-import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-simulation.js";
+import { type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import { unreservedBytes } from "../../pkg/replication/ports/disk-space.ts";
+import type { PeerMessage } from "../../pkg/replication/ports/index.ts";
+import type { SnapshotRequest } from "../../pkg/replication/snapshot/core/messages.ts";
+import { readFile } from "../../pkg/runtime/files.ts";
+import { DIRECTORY, LIMITS, SnapshotSimulation } from "./snapshot-simulation.ts";
 
 const FILE = `${DIRECTORY}/incoming.snapshot`;
 const MIB = 2 ** 20;

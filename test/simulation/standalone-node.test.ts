@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { type LogIndex, NO_POSITION, type Term } from "../../pkg/base/index.js";
+import { type LogIndex, NO_POSITION, type Term } from "../../pkg/base/index.ts";
 import {
   type Entry,
   type StateMachine,
   StateMachineError,
-} from "../../pkg/replication/ports/index.js";
-import { encodeOperations, LEVEL_NEWEST } from "../../pkg/storage/index.js";
-import { SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { StandaloneNode, type StandaloneOptions } from "./support/standalone-node.js";
+} from "../../pkg/replication/ports/index.ts";
+import { encodeOperations, LEVEL_NEWEST } from "../../pkg/storage/index.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
+import { StandaloneNode, type StandaloneOptions } from "./support/standalone-node.ts";
 
 const LIMIT = { ticksMax: 100_000 };
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { NO_POSITION } from "../../pkg/base/index.js";
-import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { runsOf } from "../support/lane-sampling.js";
-import { StandaloneNode } from "./support/standalone-node.js";
+import { NO_POSITION } from "../../pkg/base/index.ts";
+import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
+import { runsOf } from "../support/lane-sampling.ts";
+import { StandaloneNode } from "./support/standalone-node.ts";
 
 const SEEDS = runsOf(1_000);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);

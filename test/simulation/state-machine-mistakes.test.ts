@@ -1,7 +1,7 @@
 import { describe, expect, it, vi } from "vitest";
-import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.js";
-import { defineStateMachine, reject, withChecks } from "../../pkg/state-machine/definition.js";
-import { preloadModes } from "../../pkg/wiring/create-replicator.js";
+import { DefinedStateMachine } from "../../pkg/state-machine/defined-state-machine.ts";
+import { defineStateMachine, reject, withChecks } from "../../pkg/state-machine/definition.ts";
+import { preloadModes } from "../../pkg/wiring/create-replicator.ts";
 import {
   type Release,
   ReleaseCluster,
@@ -9,7 +9,7 @@ import {
   type StoreCommand,
   set,
   store,
-} from "../support/release-cluster.js";
+} from "../support/release-cluster.ts";
 
 const TAG = { op: "tag", key: "", value: "" };
 const REJECTED = { code: "INVALID", outcome: "not_applied" };

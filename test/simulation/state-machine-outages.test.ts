@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { encodeOperations } from "../../pkg/storage/index.js";
-import { seededRandom } from "../support/index.js";
-import { Deployment } from "./accidents/deployment.js";
-import type { Layout, Settings } from "./accidents/layout.js";
-import type { Machine } from "./accidents/machine.js";
-import { runScenario } from "./accidents/run.js";
-import { World } from "./accidents/world.js";
+import { encodeOperations } from "../../pkg/storage/index.ts";
+import { seededRandom } from "../support/index.ts";
+import { Deployment } from "./accidents/deployment.ts";
+import type { Layout, Settings } from "./accidents/layout.ts";
+import type { Machine } from "./accidents/machine.ts";
+import { runScenario } from "./accidents/run.ts";
+import { World } from "./accidents/world.ts";
 
 const LAYOUTS: readonly Layout[] = [
   { mode: "raft", groups: [["a", "b", "c"]], compacts: false },

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { NO_POSITION } from "../../pkg/base/index.js";
-import { type CommandsHandle, defineStateMachine } from "../../pkg/state-machine/index.js";
-import { MachineState } from "../../pkg/state-machine/machine-state.js";
-import { MachineCluster } from "../support/machine-cluster.js";
+import { NO_POSITION } from "../../pkg/base/index.ts";
+import { type CommandsHandle, defineStateMachine } from "../../pkg/state-machine/index.ts";
+import { MachineState } from "../../pkg/state-machine/machine-state.ts";
+import { MachineCluster } from "../support/machine-cluster.ts";
 
 const machine = defineStateMachine({
   initial: () => ({ total: 0 }),

@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
 import { z } from "zod";
-import { OutcomeFiles, SEGMENT_ENTRIES } from "../../pkg/replication/outcomes/outcome-files.js";
-import { reject } from "../../pkg/state-machine/definition.js";
-import { preloadModes } from "../../pkg/wiring/create-replicator.js";
+import { OutcomeFiles, SEGMENT_ENTRIES } from "../../pkg/replication/outcomes/outcome-files.ts";
+import { reject } from "../../pkg/state-machine/definition.ts";
+import { preloadModes } from "../../pkg/wiring/create-replicator.ts";
 import {
   type Release,
   ReleaseCluster,
   type Store,
   set,
   store,
-} from "../support/release-cluster.js";
+} from "../support/release-cluster.ts";
 
 const APPEND = { op: "append", key: "k", value: "+" };
 const valueOfK = ({ values }: Readonly<Store>) => values.get("k");

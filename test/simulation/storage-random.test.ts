@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, test } from "vitest";
-import type { Entry } from "../../pkg/replication/ports/index.js";
-import { createMemoryStorage, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
-import { seededRandom, VirtualTime } from "../support/index.js";
+import type { Entry } from "../../pkg/replication/ports/index.ts";
+import { createMemoryStorage, type Operation, openSqliteStorage } from "../../pkg/storage/index.ts";
+import { Entries } from "../contract/entries.ts";
+import { seededRandom, VirtualTime } from "../support/index.ts";
 
 /** Number of commands. The long test lane raises it. */
 const COMMANDS = Number(process.env.SIM_OPERATIONS ?? 20_000);

@@ -3,8 +3,8 @@ import { syncBuiltinESMExports } from "node:module";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { openSqliteStorage } from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
+import { openSqliteStorage } from "../../pkg/storage/index.ts";
+import { Entries } from "../contract/entries.ts";
 
 /** File system calls that change the state left by a crash. */
 const WATCHED = ["openSync", "closeSync", "fsyncSync", "rmSync", "renameSync"] as const;

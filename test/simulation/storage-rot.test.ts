@@ -2,18 +2,18 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { NO_POSITION } from "../../pkg/base/index.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
-import { isValidContent, StateMachineError } from "../../pkg/replication/ports/index.js";
+import { NO_POSITION } from "../../pkg/base/index.ts";
+import { ReplicationError } from "../../pkg/replication/index.ts";
+import { isValidContent, StateMachineError } from "../../pkg/replication/ports/index.ts";
 import {
   type GraphEdge,
   type GraphNode,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
-import { seededRandom } from "../support/index.js";
-import { ROTS, type Rot, rot } from "./rot.js";
+} from "../../pkg/storage/index.ts";
+import { Entries } from "../contract/entries.ts";
+import { seededRandom } from "../support/index.ts";
+import { ROTS, type Rot, rot } from "./rot.ts";
 
 const SEEDS = Number(process.env.SIM_COUNT ?? 20);
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);

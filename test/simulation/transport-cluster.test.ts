@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it } from "vitest";
-import type { TransportError } from "../../pkg/replication/ports/index.js";
+import type { TransportError } from "../../pkg/replication/ports/index.ts";
 import {
   FRAME_BYTES_MAX,
   MessageType,
   type TransportOptions,
   writeFrameHeader,
-} from "../../pkg/transport/index.js";
-import { codeOf, echo, frame, id, request, TransportSimulation } from "./transport-simulation.js";
+} from "../../pkg/transport/index.ts";
+import { codeOf, echo, frame, id, request, TransportSimulation } from "./transport-simulation.ts";
 
 let sim = new TransportSimulation();
 afterEach(async () => {

@@ -1,7 +1,7 @@
 import { afterEach, expect, it } from "vitest";
-import { LEVEL_NEWEST } from "../../pkg/replication/ports/index.js";
-import { decodeEnvelope, type TransportOptions } from "../../pkg/transport/index.js";
-import { readFixture } from "../compat/formats/fixture.js";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/index.ts";
+import { decodeEnvelope, type TransportOptions } from "../../pkg/transport/index.ts";
+import { readFixture } from "../compat/formats/fixture.ts";
 import {
   codeOf,
   echo,
@@ -9,7 +9,7 @@ import {
   request,
   SECRET,
   TransportSimulation,
-} from "./transport-simulation.js";
+} from "./transport-simulation.ts";
 
 let sim = new TransportSimulation();
 afterEach(async () => {

@@ -1,7 +1,7 @@
 import { afterEach, describe, expect, it } from "vitest";
-import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.js";
-import type { PeerMessage } from "../../pkg/replication/ports/index.js";
-import { type Envelope, FRAME_BYTES_MAX, MessageType } from "../../pkg/transport/index.js";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.ts";
+import type { PeerMessage } from "../../pkg/replication/ports/index.ts";
+import { type Envelope, FRAME_BYTES_MAX, MessageType } from "../../pkg/transport/index.ts";
 import {
   codeOf,
   echo,
@@ -10,7 +10,7 @@ import {
   request,
   SECRET,
   TransportSimulation,
-} from "./transport-simulation.js";
+} from "./transport-simulation.ts";
 
 let sim = new TransportSimulation();
 afterEach(async () => {

@@ -1,6 +1,6 @@
 import { afterEach, describe, expect, it } from "vitest";
-import type { PeerConnection, PeerMessage } from "../../pkg/replication/ports/index.js";
-import { MessageType } from "../../pkg/transport/index.js";
+import type { PeerConnection, PeerMessage } from "../../pkg/replication/ports/index.ts";
+import { MessageType } from "../../pkg/transport/index.ts";
 import {
   sendFence,
   sendHeartbeat,
@@ -8,8 +8,8 @@ import {
   sendRaftAppendEntries,
   sendRaftVote,
   sendWALBatch,
-} from "../support/nornicdb-calls.js";
-import { codeOf, frame, TransportSimulation } from "./transport-simulation.js";
+} from "../support/nornicdb-calls.ts";
+import { codeOf, frame, TransportSimulation } from "./transport-simulation.ts";
 
 const legacy = { secret: undefined, insecure: true, legacyPeers: true };
 let sim = new TransportSimulation();

@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import { type NodeId, parseNodeId } from "../../pkg/base/index.js";
-import type { PeerMessage, TransportError } from "../../pkg/replication/ports/index.js";
-import type { LogFields, Metrics, Network, Stream } from "../../pkg/runtime/index.js";
-import { SimNetwork } from "../../pkg/simulation/sim-network.js";
+import { type NodeId, parseNodeId } from "../../pkg/base/index.ts";
+import type { PeerMessage, TransportError } from "../../pkg/replication/ports/index.ts";
+import type { LogFields, Metrics, Network, Stream } from "../../pkg/runtime/index.ts";
+import { SimNetwork } from "../../pkg/simulation/sim-network.ts";
 import {
   type ClusterTransport,
   createTransport,
@@ -12,8 +12,8 @@ import {
   FrameParser,
   MessageType,
   type TransportOptions,
-} from "../../pkg/transport/index.js";
-import { seededRandom, VirtualTime } from "../support/index.js";
+} from "../../pkg/transport/index.ts";
+import { seededRandom, VirtualTime } from "../support/index.ts";
 
 const LIMIT = { ticksMax: 400_000 };
 export const SECRET = new TextEncoder().encode("a secret of the whole cluster");

@@ -1,12 +1,12 @@
-import { type JsonValue, type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.js";
-import type { ReplicationError } from "../../pkg/replication/index.js";
-import type { Entry, PeerMessage } from "../../pkg/replication/ports/index.js";
-import { Verification } from "../../pkg/replication/verification/index.js";
-import { type Logger, noMetrics } from "../../pkg/runtime/index.js";
-import { createMemoryStorage, type Operation, type Storage } from "../../pkg/storage/index.js";
-import { Entries } from "../contract/entries.js";
-import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.js";
-import { simSetAside } from "./support/sim-set-aside.js";
+import { type JsonValue, type NodeId, toLogIndex, toTerm } from "../../pkg/base/index.ts";
+import type { ReplicationError } from "../../pkg/replication/index.ts";
+import type { Entry, PeerMessage } from "../../pkg/replication/ports/index.ts";
+import { Verification } from "../../pkg/replication/verification/index.ts";
+import { type Logger, noMetrics } from "../../pkg/runtime/index.ts";
+import { createMemoryStorage, type Operation, type Storage } from "../../pkg/storage/index.ts";
+import { Entries } from "../contract/entries.ts";
+import { type SeededRandom, SimDisk, seededRandom, VirtualTime } from "../support/index.ts";
+import { simSetAside } from "./support/sim-set-aside.ts";
 
 type TestStorage = Storage & { recomputeDigest(): unknown };
 

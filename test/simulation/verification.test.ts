@@ -3,16 +3,16 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import type { NodeId } from "../../pkg/base/index.js";
-import type { ContentRecord } from "../../pkg/replication/ports/index.js";
-import { StateMachineError } from "../../pkg/replication/ports/index.js";
-import { listSetAside } from "../../pkg/replication/set-aside/index.js";
-import { decodeSnapshot } from "../../pkg/replication/snapshot/index.js";
-import { readChunks } from "../../pkg/runtime/files.js";
-import { toStream } from "../../pkg/state-machine/snapshot-codec.js";
-import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.js";
-import { scaled } from "../support/lane-sampling.js";
-import { VerificationSimulation } from "./verification-simulation.js";
+import type { NodeId } from "../../pkg/base/index.ts";
+import type { ContentRecord } from "../../pkg/replication/ports/index.ts";
+import { StateMachineError } from "../../pkg/replication/ports/index.ts";
+import { listSetAside } from "../../pkg/replication/set-aside/index.ts";
+import { decodeSnapshot } from "../../pkg/replication/snapshot/index.ts";
+import { readChunks } from "../../pkg/runtime/files.ts";
+import { toStream } from "../../pkg/state-machine/snapshot-codec.ts";
+import { createMemoryStorage, openSqliteStorage } from "../../pkg/storage/index.ts";
+import { scaled } from "../support/lane-sampling.ts";
+import { VerificationSimulation } from "./verification-simulation.ts";
 
 /** Records that the log never wrote, used to make a replica diverge. */
 function bogusRecords(keys: readonly string[]): readonly ContentRecord[] {

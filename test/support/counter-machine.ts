@@ -1,14 +1,14 @@
 import { crc32 } from "node:zlib";
-import { NO_POSITION } from "../../pkg/base/index.js";
-import { ReplicationError } from "../../pkg/replication/errors.js";
+import { NO_POSITION } from "../../pkg/base/index.ts";
+import { ReplicationError } from "../../pkg/replication/errors.ts";
 import {
   type ApplyResult,
   type Entry,
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../../pkg/replication/ports/index.js";
-import { type DecodedEntry, decodeEntry } from "../../pkg/state-machine/decode-entry.js";
+} from "../../pkg/replication/ports/index.ts";
+import { type DecodedEntry, decodeEntry } from "../../pkg/state-machine/decode-entry.ts";
 
 const INCREMENT = 128;
 

@@ -9,17 +9,17 @@ import {
   type RegionId,
   toLogIndex,
   toTerm,
-} from "../../pkg/base/index.js";
-import { type ApplyResult, encodeLevel } from "../../pkg/replication/ports/index.js";
-import type { Timers } from "../../pkg/runtime/index.js";
-import { encodeRegionOperation } from "../../pkg/storage/crdt/codec/region-commands.js";
-import type { RegionSettings, StrategyName } from "../../pkg/storage/crdt/codec/region-settings.js";
-import { encodeOperations } from "../../pkg/storage/graph/commands.js";
-import type { Operation } from "../../pkg/storage/graph/graph.js";
+} from "../../pkg/base/index.ts";
+import { type ApplyResult, encodeLevel } from "../../pkg/replication/ports/index.ts";
+import type { Timers } from "../../pkg/runtime/index.ts";
+import { encodeRegionOperation } from "../../pkg/storage/crdt/codec/region-commands.ts";
+import type { RegionSettings, StrategyName } from "../../pkg/storage/crdt/codec/region-settings.ts";
+import { encodeOperations } from "../../pkg/storage/graph/commands.ts";
+import type { Operation } from "../../pkg/storage/graph/graph.ts";
 import {
   openRegionStorage,
   type SingleThreadRegion,
-} from "../../pkg/storage/open-region-storage.js";
+} from "../../pkg/storage/open-region-storage.ts";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,

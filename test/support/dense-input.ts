@@ -3,7 +3,7 @@
 import { request } from "node:http";
 import { connect } from "node:net";
 import { WebSocket } from "ws";
-import { messageOf } from "./sql/bare-connection.js";
+import { messageOf } from "./sql/bare-connection.ts";
 
 export const ROLES = ["monitor", "backup", "read", "write", "admin"] as const;
 export type Sender = (typeof ROLES)[number] | "anonymous";

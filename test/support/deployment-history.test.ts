@@ -5,7 +5,7 @@ import {
   countReordered,
   type History,
   longestPauseMs,
-} from "../bench/deployment/history.js";
+} from "../bench/deployment/history.ts";
 
 const history: History = {
   group: "",

@@ -1,4 +1,4 @@
-import type { Graph } from "../../pkg/api/index.js";
+import type { Graph } from "../../pkg/api/index.ts";
 
 const typed = (name: string) =>
   `COLLECT { UNWIND keys(${name}) AS key RETURN [key, valueType(${name}[key]), ${name}[key]] ORDER BY key }`;

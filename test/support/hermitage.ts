@@ -1,7 +1,7 @@
 import type { Driver, Transaction } from "neo4j-driver";
 import type pg from "pg";
-import { isRetryable } from "../harness/query-clients.js";
-import { within } from "./schedules/wait.js";
+import { isRetryable } from "../harness/query-clients.ts";
+import { within } from "./schedules/wait.ts";
 
 /** One statement in both languages. The SQL table is `item`, and a node `x` has the label `Item`. */
 export interface Statement {

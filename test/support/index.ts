@@ -1,1 +1,1 @@
-export * from "../../pkg/simulation/index.js";
+export * from "../../pkg/simulation/index.ts";

@@ -1,6 +1,6 @@
 import assert from "node:assert/strict";
-import { type Command, keyValue } from "../../examples/key-value/key-value.js";
-import type { SeededRandom } from "../../pkg/simulation/seeded-random.js";
+import { type Command, keyValue } from "../../examples/key-value/key-value.ts";
+import type { SeededRandom } from "../../pkg/simulation/seeded-random.ts";
 
 export type State = ReturnType<typeof keyValue.initial>;
 

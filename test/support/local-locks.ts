@@ -1,9 +1,9 @@
-import type { LogIndex } from "../../pkg/base/index.js";
-import { Coordinator } from "../../pkg/database/txn/coordinator/coordinator.js";
-import { verdictError } from "../../pkg/database/txn/coordinator/leader-gate.js";
-import type { LockService } from "../../pkg/database/txn/locks/lock-service.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
-import type { Clock } from "../../pkg/runtime/index.js";
+import type { LogIndex } from "../../pkg/base/index.ts";
+import { Coordinator } from "../../pkg/database/txn/coordinator/coordinator.ts";
+import { verdictError } from "../../pkg/database/txn/coordinator/leader-gate.ts";
+import type { LockService } from "../../pkg/database/txn/locks/lock-service.ts";
+import { ReplicationError } from "../../pkg/replication/index.ts";
+import type { Clock } from "../../pkg/runtime/index.ts";
 
 /** Locks that exclude only one node's transactions, so that only version checks see the others. */
 export function localLockService(clock: Clock): LockService {

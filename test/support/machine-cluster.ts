@@ -1,4 +1,4 @@
-import { loadConfig } from "../../pkg/config/index.js";
+import { loadConfig } from "../../pkg/config/index.ts";
 import {
   type NodeTime,
   ProcessNetwork,
@@ -6,12 +6,12 @@ import {
   SimNetwork,
   seededRandom,
   VirtualTime,
-} from "../../pkg/simulation/index.js";
-import { SimWitness } from "../../pkg/simulation/sim-witness.js";
-import { type ModeName, sitesOf, WITNESS } from "../../pkg/simulation/topology.js";
-import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.js";
-import { preloadModes } from "../../pkg/wiring/create-replicator.js";
-import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
+} from "../../pkg/simulation/index.ts";
+import { SimWitness } from "../../pkg/simulation/sim-witness.ts";
+import { type ModeName, sitesOf, WITNESS } from "../../pkg/simulation/topology.ts";
+import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.ts";
+import { preloadModes } from "../../pkg/wiring/create-replicator.ts";
+import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.ts";
 
 interface Member<S, C, R> {
   readonly name: string;
@@ -22,6 +22,9 @@ interface Member<S, C, R> {
 
 /** The nodes of a `defineStateMachine` definition on simulated time, disks and network. */
 export class MachineCluster<S extends object, C, R> {
+  readonly definition: StateMachineDefinition<S, C, R>;
+  readonly mode: ModeName;
+  readonly settings: Record<string, string>;
   readonly time = new VirtualTime();
   readonly #random = seededRandom(1);
   readonly network = new SimNetwork({
@@ -34,10 +37,14 @@ export class MachineCluster<S extends object, C, R> {
   readonly #disks = new Map<string, SimDisk>();
 
   private constructor(
-    readonly definition: StateMachineDefinition<S, C, R>,
-    readonly mode: ModeName,
-    readonly settings: Record<string, string>,
-  ) {}
+    definition: StateMachineDefinition<S, C, R>,
+    mode: ModeName,
+    settings: Record<string, string>,
+  ) {
+    this.definition = definition;
+    this.mode = mode;
+    this.settings = settings;
+  }
 
   static async start<S extends object, C, R, P>(
     definition: StateMachineDefinition<S, C, R, P>,

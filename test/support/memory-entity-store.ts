@@ -1,5 +1,5 @@
-import { type Entity, endpointsOf, isEdgeKey } from "../../pkg/storage/crdt/merge/entity.js";
-import type { EntityStore } from "../../pkg/storage/crdt/merge/region-state.js";
+import { type Entity, endpointsOf, isEdgeKey } from "../../pkg/storage/crdt/merge/entity.ts";
+import type { EntityStore } from "../../pkg/storage/crdt/merge/region-state.ts";
 
 export class MemoryEntityStore implements EntityStore {
   readonly #entities = new Map<string, Entity>();

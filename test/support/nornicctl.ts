@@ -2,7 +2,7 @@ import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import { Readable } from "node:stream";
 import { onTestFinished } from "vitest";
-import { runProgram } from "../../cmd/nornicctl/program.js";
+import { runProgram } from "../../cmd/nornicctl/program.ts";
 
 /**
  * Runs nornicctl in this process, for tests.

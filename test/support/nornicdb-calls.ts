@@ -2,9 +2,9 @@ import type {
   CallOptions,
   PeerConnection,
   PeerPayload,
-} from "../../pkg/replication/ports/index.js";
-import { TransportError } from "../../pkg/replication/ports/index.js";
-import { MessageType, messageName } from "../../pkg/transport/codec/codes.js";
+} from "../../pkg/replication/ports/index.ts";
+import { TransportError } from "../../pkg/replication/ports/index.ts";
+import { MessageType, messageName } from "../../pkg/transport/codec/codes.ts";
 import type {
   AppendEntries,
   AppendEntriesResponse,
@@ -18,7 +18,7 @@ import type {
   VoteResponse,
   WALBatch,
   WALBatchResponse,
-} from "../../pkg/transport/codec/messages.js";
+} from "../../pkg/transport/codec/messages.ts";
 
 /**
  * Builds a typed RPC function for one request type. That function checks the message type of the

@@ -1,8 +1,8 @@
-import type { JsonObject } from "../../pkg/base/index.js";
-import type { TransactionOptions } from "../../pkg/database/session/index.js";
-import { delay } from "../../pkg/runtime/index.js";
-import { systemTimers } from "../../pkg/runtime/node/index.js";
-import { allRows, type QueryFixture } from "./query-fixture.js";
+import type { JsonObject } from "../../pkg/base/index.ts";
+import type { TransactionOptions } from "../../pkg/database/session/index.ts";
+import { delay } from "../../pkg/runtime/index.ts";
+import { systemTimers } from "../../pkg/runtime/node/index.ts";
+import { allRows, type QueryFixture } from "./query-fixture.ts";
 
 /** Begins an explicit transaction whose statements return all their rows. */
 export async function begin({ queries }: QueryFixture, options: TransactionOptions = {}) {

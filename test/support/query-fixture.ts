@@ -1,29 +1,29 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { createReplicator } from "../../pkg/api/create-replicator.js";
-import type { ByteBudget, JsonValue } from "../../pkg/base/index.js";
-import { loadConfig } from "../../pkg/config/index.js";
-import type { Procedure } from "../../pkg/database/cypher/index.js";
-import { createService } from "../../pkg/database/service/index.js";
-import { LocalHost } from "../../pkg/database/session/cypher/local-host.js";
+import { createReplicator } from "../../pkg/api/create-replicator.ts";
+import type { ByteBudget, JsonValue } from "../../pkg/base/index.ts";
+import { loadConfig } from "../../pkg/config/index.ts";
+import type { Procedure } from "../../pkg/database/cypher/index.ts";
+import { createService } from "../../pkg/database/service/index.ts";
+import { LocalHost } from "../../pkg/database/session/cypher/local-host.ts";
 import {
   Queries,
   type QueriesParts,
   type RowFormat,
   type TransactionOptions,
-} from "../../pkg/database/session/index.js";
+} from "../../pkg/database/session/index.ts";
 import {
   CALLER_SLOT,
   createSharedBudgets,
   openBudgets,
-} from "../../pkg/database/session/memory-budgets.js";
-import { TransactionManager } from "../../pkg/database/txn/index.js";
-import { ReplicationError } from "../../pkg/replication/index.js";
-import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.js";
-import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.js";
-import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.js";
+} from "../../pkg/database/session/memory-budgets.ts";
+import { TransactionManager } from "../../pkg/database/txn/index.ts";
+import { ReplicationError } from "../../pkg/replication/index.ts";
+import { noMetrics, silentLogger, type Timers } from "../../pkg/runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../pkg/runtime/node/index.ts";
+import { type CreationBatch, expandCreations } from "../../pkg/storage/graph/creation-batch.ts";
+import { GraphSnapshots, type Operation, openSqliteStorage } from "../../pkg/storage/index.ts";
 
 const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 const PORTS = {

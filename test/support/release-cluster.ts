@@ -1,5 +1,5 @@
-import { type Config, loadConfig } from "../../pkg/config/index.js";
-import { delay, type Logger } from "../../pkg/runtime/index.js";
+import { type Config, loadConfig } from "../../pkg/config/index.ts";
+import { delay, type Logger } from "../../pkg/runtime/index.ts";
 import {
   type NodeTime,
   ProcessNetwork,
@@ -8,16 +8,16 @@ import {
   SimNetwork,
   seededRandom,
   VirtualTime,
-} from "../../pkg/simulation/index.js";
-import { SimWitness } from "../../pkg/simulation/sim-witness.js";
-import { sitesOf, WITNESS } from "../../pkg/simulation/topology.js";
-import { defineStateMachine } from "../../pkg/state-machine/definition.js";
-import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.js";
-import type { SourceDigest } from "../../pkg/state-machine/source-digest.js";
-import { preloadModes } from "../../pkg/wiring/create-replicator.js";
-import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.js";
-import type { EmbeddedMode, LogLine } from "../harness/embedded-cluster.js";
-import { MemoryBucket } from "./backup/memory-bucket.js";
+} from "../../pkg/simulation/index.ts";
+import { SimWitness } from "../../pkg/simulation/sim-witness.ts";
+import { sitesOf, WITNESS } from "../../pkg/simulation/topology.ts";
+import { defineStateMachine } from "../../pkg/state-machine/definition.ts";
+import type { ApplicationNode, StateMachineDefinition } from "../../pkg/state-machine/index.ts";
+import type { SourceDigest } from "../../pkg/state-machine/source-digest.ts";
+import { preloadModes } from "../../pkg/wiring/create-replicator.ts";
+import { openStateMachineOn } from "../../pkg/wiring/open-state-machine.ts";
+import type { EmbeddedMode, LogLine } from "../harness/embedded-cluster.ts";
+import { MemoryBucket } from "./backup/memory-bucket.ts";
 
 export interface Store {
   values: Map<string, string>;

@@ -1,19 +1,19 @@
 /** One node's router on virtual time. The test chooses the leader and supplies each response. */
 
-import { NO_POSITION, type NodeId, toLogIndex } from "../../pkg/base/index.js";
-import { type ErrorCode, ReplicationError } from "../../pkg/replication/errors.js";
+import { NO_POSITION, type NodeId, toLogIndex } from "../../pkg/base/index.ts";
+import { type ErrorCode, ReplicationError } from "../../pkg/replication/errors.ts";
 import {
   encodeForwardResponse,
   forwardedWrites,
   linkOf,
-} from "../../pkg/replication/forwarding/forward-wire.js";
-import type { Link } from "../../pkg/replication/forwarding/forwarder.js";
-import { Router, type RouterDeps } from "../../pkg/replication/forwarding/router.js";
-import type { SettleRead } from "../../pkg/replication/mode/mode.js";
-import type { Write, WriteResult } from "../../pkg/replication/mode/tickets.js";
-import type { PeerMessage } from "../../pkg/replication/ports/index.js";
-import type { ReadLevel } from "../../pkg/replication/replicator.js";
-import { settle, VirtualTime } from "./index.js";
+} from "../../pkg/replication/forwarding/forward-wire.ts";
+import type { Link } from "../../pkg/replication/forwarding/forwarder.ts";
+import { Router, type RouterDeps } from "../../pkg/replication/forwarding/router.ts";
+import type { SettleRead } from "../../pkg/replication/mode/mode.ts";
+import type { Write, WriteResult } from "../../pkg/replication/mode/tickets.ts";
+import type { PeerMessage } from "../../pkg/replication/ports/index.ts";
+import type { ReadLevel } from "../../pkg/replication/replicator.ts";
+import { settle, VirtualTime } from "./index.ts";
 
 export const LEADER_WAIT_MS = 1_000;
 export const RETRY_MS = 5_000;

@@ -1,8 +1,8 @@
 /** Random commands over a small graph, and a naive evaluation of constraints on it. */
 
-import type { JsonValue } from "../../pkg/base/index.js";
-import type { Operation, Properties, SchemaDefinition } from "../../pkg/storage/index.js";
-import type { SeededRandom } from "./index.js";
+import type { JsonValue } from "../../pkg/base/index.ts";
+import type { Operation, Properties, SchemaDefinition } from "../../pkg/storage/index.ts";
+import type { SeededRandom } from "./index.ts";
 
 /** Nodes and relationships share ids, and labels and types share names, to expose any mix-up. */
 export const IDS: readonly string[] = ["a", "b", "c", "d"];

@@ -4,11 +4,11 @@ import {
   type Position,
   toLogIndex,
   toTerm,
-} from "../../pkg/base/index.js";
-import { createService, type ServiceDeps } from "../../pkg/database/service/create-service.js";
-import type { Service } from "../../pkg/database/service/service.js";
-import type { ServiceStorage } from "../../pkg/database/service/service-storage.js";
-import { reportProblems } from "../../pkg/replication/health/report-problems.js";
+} from "../../pkg/base/index.ts";
+import { createService, type ServiceDeps } from "../../pkg/database/service/create-service.ts";
+import type { Service } from "../../pkg/database/service/service.ts";
+import type { ServiceStorage } from "../../pkg/database/service/service-storage.ts";
+import { reportProblems } from "../../pkg/replication/health/report-problems.ts";
 import {
   type ApplyOptions,
   type Command,
@@ -19,17 +19,17 @@ import {
   type Replicator,
   type ReplicatorEvent,
   unpackPayloads,
-} from "../../pkg/replication/index.js";
-import type { ConflictEvent } from "../../pkg/replication/ports/conflict-events.js";
+} from "../../pkg/replication/index.ts";
+import type { ConflictEvent } from "../../pkg/replication/ports/conflict-events.ts";
 import {
   type Entry,
   encodeLevel,
   RAISE_VERSION_ACTION,
   type StateMachine,
-} from "../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../pkg/runtime/index.js";
-import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.js";
-import type { MemoryStorageOptions } from "../../pkg/storage/memory/memory-storage.js";
+} from "../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../pkg/runtime/index.ts";
+import { createMemoryStorage, type MemoryStorage } from "../../pkg/storage/index.ts";
+import type { MemoryStorageOptions } from "../../pkg/storage/memory/memory-storage.ts";
 
 const TIMESTAMP = "2026-01-01T00:00:00Z";
 

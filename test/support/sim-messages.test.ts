@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { JsonValue } from "../../pkg/base/index.js";
-import { seededRandom } from "../../pkg/simulation/seeded-random.js";
-import { VirtualTime } from "../../pkg/simulation/virtual-time.js";
-import { type MessageLink, SimMessages } from "./sim-messages.js";
+import type { JsonValue } from "../../pkg/base/index.ts";
+import { seededRandom } from "../../pkg/simulation/seeded-random.ts";
+import { VirtualTime } from "../../pkg/simulation/virtual-time.ts";
+import { type MessageLink, SimMessages } from "./sim-messages.ts";
 
 function setUp(defaults: Partial<MessageLink> = {}, seed = 1) {
   const time = new VirtualTime();

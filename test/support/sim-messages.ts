@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../pkg/base/index.js";
-import type { Ratio, SeededRandom } from "../../pkg/simulation/seeded-random.js";
-import type { VirtualTime } from "../../pkg/simulation/virtual-time.js";
+import type { JsonValue } from "../../pkg/base/index.ts";
+import type { Ratio, SeededRandom } from "../../pkg/simulation/seeded-random.ts";
+import type { VirtualTime } from "../../pkg/simulation/virtual-time.ts";
 
 /** The fault settings of a one-way link between two nodes. */
 export interface MessageLink {

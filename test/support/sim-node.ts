@@ -1,16 +1,16 @@
-import { type Config, loadConfig } from "../../pkg/config/index.js";
-import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.js";
-import type { AnyReplicator } from "../../pkg/replication/client/index.js";
-import type { StateMachine } from "../../pkg/replication/ports/index.js";
-import type { Logger } from "../../pkg/runtime/index.js";
-import { SimMachine } from "../../pkg/simulation/index.js";
+import { type Config, loadConfig } from "../../pkg/config/index.ts";
+import { GRAPH_KIND } from "../../pkg/database/wiring/graph-kind.ts";
+import type { AnyReplicator } from "../../pkg/replication/client/index.ts";
+import type { StateMachine } from "../../pkg/replication/ports/index.ts";
+import type { Logger } from "../../pkg/runtime/index.ts";
+import { SimMachine } from "../../pkg/simulation/index.ts";
 import {
   createReplicatorOn,
   type NodeOptions,
   preloadModes,
-} from "../../pkg/wiring/create-replicator.js";
-import type { StateKind } from "../../pkg/wiring/kinds/state-kind.js";
-import type { NodeSystem, SimulationHooks } from "../../pkg/wiring/node-system.js";
+} from "../../pkg/wiring/create-replicator.ts";
+import type { StateKind } from "../../pkg/wiring/kinds/state-kind.ts";
+import type { NodeSystem, SimulationHooks } from "../../pkg/wiring/node-system.ts";
 
 // Virtual time does not wait for an import.
 await preloadModes(GRAPH_KIND);

@@ -1,11 +1,11 @@
-import { convertInPlace } from "../../pkg/storage/migrations/convert-store.js";
-import type { Conversion } from "../../pkg/storage/migrations/copy-tables.js";
-import { expandText } from "../../pkg/storage/sqlite/compressed-text.js";
+import { convertInPlace } from "../../pkg/storage/migrations/convert-store.ts";
+import type { Conversion } from "../../pkg/storage/migrations/copy-tables.ts";
+import { expandText } from "../../pkg/storage/sqlite/compressed-text.ts";
 import {
   definePropertiesText,
   PROPERTIES,
-} from "../../pkg/storage/sqlite/graph/stored-properties.js";
-import { TEXT_KEY_LAYOUT } from "../../pkg/storage/sqlite/layout-versions.js";
+} from "../../pkg/storage/sqlite/graph/stored-properties.ts";
+import { TEXT_KEY_LAYOUT } from "../../pkg/storage/sqlite/layout-versions.ts";
 
 /** As in 0.1.0. Version 0.2.0 adds two indexes on `edges` when it opens the file. */
 const TABLES = `

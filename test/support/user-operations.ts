@@ -1,5 +1,5 @@
-import type { UserRole } from "../../pkg/base/user-roles.js";
-import type { UserOperation } from "../../pkg/storage/index.js";
+import type { UserRole } from "../../pkg/base/user-roles.ts";
+import type { UserOperation } from "../../pkg/storage/index.ts";
 
 /** Creates a user. Storage does not interpret the verifier. */
 export const createUser = (

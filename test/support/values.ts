@@ -1,17 +1,17 @@
 import * as fc from "fast-check";
-import { Float, float, integer } from "../../pkg/storage/values/numbers.js";
-import { PointValue } from "../../pkg/storage/values/point.js";
-import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/storage/values/temporal/calendar.js";
-import { durationOf } from "../../pkg/storage/values/temporal/duration.js";
+import { Float, float, integer } from "../../pkg/storage/values/numbers.ts";
+import { PointValue } from "../../pkg/storage/values/point.ts";
+import { DAYS_MAX, DAYS_MIN, NANOS_PER_DAY } from "../../pkg/storage/values/temporal/calendar.ts";
+import { durationOf } from "../../pkg/storage/values/temporal/duration.ts";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "../../pkg/storage/values/temporal/instants.js";
-import { atZone } from "../../pkg/storage/values/temporal/zoned.js";
-import type { Value } from "../../pkg/storage/values/value.js";
+} from "../../pkg/storage/values/temporal/instants.ts";
+import { atZone } from "../../pkg/storage/values/temporal/zoned.ts";
+import type { Value } from "../../pkg/storage/values/value.ts";
 
 /** Generates 64-bit integers, including those at the boundary between `number` and `bigint`. */
 export const anyInteger = fc.oneof(

@@ -1,7 +1,7 @@
 /** A brute-force reference for vector search, written from the formulas alone. */
 
-import type { JsonValue } from "../../pkg/base/index.js";
-import type { SeededRandom } from "./index.js";
+import type { JsonValue } from "../../pkg/base/index.ts";
+import type { SeededRandom } from "./index.ts";
 
 export type Similarity = "cosine" | "euclidean";
 

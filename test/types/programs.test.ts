@@ -4,7 +4,7 @@ import { readdirSync } from "node:fs";
 import path from "node:path";
 import ts from "typescript";
 import { beforeAll, expect, it } from "vitest";
-import { ROOT } from "../harness/nornicd.js";
+import { ROOT } from "../harness/nornicd.ts";
 
 const PROGRAMS = readdirSync(path.join(ROOT, "test/types"))
   .filter((name) => !name.endsWith(".test.ts"))

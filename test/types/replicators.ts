@@ -5,7 +5,7 @@ import {
   type RaftReplicator,
   type Replicator,
   type ReplicatorEvent,
-} from "../../pkg/api/index.js";
+} from "../../pkg/api/index.ts";
 
 declare const replicator: ReturnType<typeof createReplicator>;
 

@@ -1,11 +1,11 @@
 import { expectTypeOf } from "vitest";
-import { keyValue } from "../../examples/key-value/key-value.js";
+import { keyValue } from "../../examples/key-value/key-value.ts";
 import {
   defineStateMachine,
   openStateMachine,
   type ReplicationError,
   reject,
-} from "../../pkg/api/index.js";
+} from "../../pkg/api/index.ts";
 
 const counters = defineStateMachine({
   initial: () => ({ counts: new Map<string, number>() }),
@@ -45,8 +45,11 @@ const put = await store.apply({ op: "put", key: "a", value: "v" });
 expectTypeOf(put.result).toEqualTypeOf<{ revision: number }>();
 
 class NoFunds extends Error {
-  constructor(readonly missing: number) {
+  readonly missing: number;
+
+  constructor(missing: number) {
     super("insufficient funds");
+    this.missing = missing;
   }
 }
 

@@ -1,5 +1,5 @@
-import type { Lease } from "../../pkg/threads/index.js";
-import type { TestEngines } from "../harness/pool-engines.js";
+import type { Lease } from "../../pkg/threads/index.ts";
+import type { TestEngines } from "../harness/pool-engines.ts";
 
 declare const lease: Lease<TestEngines["first"]>;
 

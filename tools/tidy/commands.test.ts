@@ -1,6 +1,6 @@
 import ts from "typescript";
 import { expect, it } from "vitest";
-import { readSources } from "./sources.js";
+import { readSources } from "./sources.ts";
 
 /** Stands for a value in the text of a template or of a concatenation. */
 const VALUE = "§";

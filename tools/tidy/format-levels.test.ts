@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { readSources } from "./sources.js";
+import { readSources } from "./sources.ts";
 
 /** A test of a feature, or a comparison with a named format level. */
 const COMPARISON =

@@ -5,7 +5,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { toolScript } from "../programs.mjs";
-import { ROOT, readSources } from "./sources.js";
+import { ROOT, readSources } from "./sources.ts";
 
 interface Selector {
   readonly path: string;
@@ -53,7 +53,7 @@ it("a row names only folders above it, so that folders form no cycle", () => {
 it("a folder names only the thread programs that it may import", () => {
   const programs = files.filter((file) => /^pkg\/.*-(worker|command-rules)\.ts$/.test(file));
   const uses = programs.flatMap((program) => {
-    const name = new RegExp(`["/]${path.basename(program, ".ts")}(\\.js)?"`);
+    const name = new RegExp(`["/]${path.basename(program, ".ts")}(\\.[jt]s)?"`);
     return sources
       .filter(({ text }) => name.test(text))
       .map((user) => [user.path, program] as const);
@@ -64,22 +64,22 @@ it("a folder names only the thread programs that it may import", () => {
 
 it("the check finds forbidden imports that are lazy, type-only, backwards or in a worker", () => {
   const forbidden = {
-    "pkg/wiring/lazy.ts": 'export const load = () => import("../storage/graph.js");',
-    "pkg/admin/type-only.ts": 'export type { Graph } from "../storage/graph.js";',
-    "pkg/backup/inline-type.ts": 'export type Graph = import("../storage/graph.js").Graph;',
-    "pkg/sqlite/some-worker.ts": 'import "../storage/graph.js";',
-    "pkg/replication/limits.ts": 'import "./driver/node.js";',
-    "pkg/replication/mode/backwards.ts": 'import "../driver/node.js";',
-    "pkg/sqlite/errors.ts": 'import "./session/sender.js";',
-    "pkg/sqlite/writer/backwards.ts": 'import "../session/sender.js";',
-    "pkg/wiring/sqlite/node/backwards.ts": 'import "../thread/role.js";',
+    "pkg/wiring/lazy.ts": 'export const load = () => import("../storage/graph.ts");',
+    "pkg/admin/type-only.ts": 'export type { Graph } from "../storage/graph.ts";',
+    "pkg/backup/inline-type.ts": 'export type Graph = import("../storage/graph.ts").Graph;',
+    "pkg/sqlite/some-worker.ts": 'import "../storage/graph.ts";',
+    "pkg/replication/limits.ts": 'import "./driver/node.ts";',
+    "pkg/replication/mode/backwards.ts": 'import "../driver/node.ts";',
+    "pkg/sqlite/errors.ts": 'import "./session/sender.ts";',
+    "pkg/sqlite/writer/backwards.ts": 'import "../session/sender.ts";',
+    "pkg/wiring/sqlite/node/backwards.ts": 'import "../thread/role.ts";',
   };
   const allowed = {
     "pkg/api/lazy.ts": forbidden["pkg/wiring/lazy.ts"],
     "pkg/storage/graph.ts": "export class Graph {}",
     "pkg/replication/driver/node.ts": "export {};",
     "pkg/sqlite/session/sender.ts": "export {};",
-    "pkg/sqlite/replica/forwards.ts": 'import "../session/sender.js";',
+    "pkg/sqlite/replica/forwards.ts": 'import "../session/sender.ts";',
     "pkg/wiring/sqlite/thread/role.ts": "export {};",
     "tsconfig.json": "{}",
   };

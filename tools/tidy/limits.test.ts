@@ -1,6 +1,6 @@
 import ts from "typescript";
 import { describe, expect, it } from "vitest";
-import { readSources, type Source } from "./sources.js";
+import { readSources, type Source } from "./sources.ts";
 
 const FUNCTION_LINES_MAX = 70;
 

@@ -6,7 +6,7 @@
 
 import ts from "typescript";
 import { expect, it } from "vitest";
-import { readSources, type Source } from "./sources.js";
+import { readSources, type Source } from "./sources.ts";
 
 const POLL = /(^|\.)(until|untilSucceeds|waitFor|waitUntil|eventually)$|^expect\.poll$/;
 const WRITE_CALL =

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { readSources } from "./sources.js";
+import { readSources } from "./sources.ts";
 
 /** A rule is a list item `- **LG-4** …` in the SPEC.md beside a package. */
 const DEFINITION = /(?<=^- \*\*)[A-Z]{2}-\d+(?=\*\*)/gm;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { readSources } from "./sources.js";
+import { readSources } from "./sources.ts";
 
 /** A raw field of milliseconds in a sentence, as in `${timeoutMs} ms`. */
 const RAW_TIME = /\$\{[^}]*?(?:\w+Ms|MS_MAX|\bms)\} ms\b/;

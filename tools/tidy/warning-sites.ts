@@ -1,7 +1,7 @@
 /** Finds the places in the source that emit a warning. */
 
 import ts from "typescript";
-import type { Source } from "./sources.js";
+import type { Source } from "./sources.ts";
 
 export interface WarningSite {
   readonly place: string;

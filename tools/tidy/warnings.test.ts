@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { PROBLEM_KINDS } from "../../pkg/replication/catalogue.js";
-import { readSources } from "./sources.js";
-import { findWarnings, type WarningSite } from "./warning-sites.js";
-import { CHOSEN, HARMLESS, KNOWN_GAPS, REFUSALS } from "./warnings-list.js";
+import { PROBLEM_KINDS } from "../../pkg/replication/catalogue.ts";
+import { readSources } from "./sources.ts";
+import { findWarnings, type WarningSite } from "./warning-sites.ts";
+import { CHOSEN, HARMLESS, KNOWN_GAPS, REFUSALS } from "./warnings-list.ts";
 
 const KEYS = [
   ...[HARMLESS, CHOSEN, KNOWN_GAPS].flatMap(Object.keys),

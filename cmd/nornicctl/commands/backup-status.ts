@@ -1,7 +1,7 @@
-import type { Client, Json } from "../client.js";
-import { Failure } from "../failure.js";
-import { timeText } from "../output.js";
-import { object, show } from "../response-fields.js";
+import type { Client, Json } from "../client.ts";
+import { Failure } from "../failure.ts";
+import { timeText } from "../output.ts";
+import { object, show } from "../response-fields.ts";
 
 export interface BackupStatus {
   readonly text: string;

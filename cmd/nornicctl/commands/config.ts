@@ -1,9 +1,9 @@
-import { renderConfig, renderProblems } from "../../../pkg/config/index.js";
-import { withFilesChecked } from "../../check-files.js";
-import { EXIT } from "../../exit-codes.js";
-import type { Io } from "../io.js";
-import type { CommandResult } from "../output.js";
-import { type SettingsOptions, settingsFrom } from "../settings.js";
+import { renderConfig, renderProblems } from "../../../pkg/config/index.ts";
+import { withFilesChecked } from "../../check-files.ts";
+import { EXIT } from "../../exit-codes.ts";
+import type { Io } from "../io.ts";
+import type { CommandResult } from "../output.ts";
+import { type SettingsOptions, settingsFrom } from "../settings.ts";
 
 /** Prints the effective settings as nornicd would load them, with secrets redacted. */
 export function configShow(options: SettingsOptions & { origin?: boolean }, io: Io): CommandResult {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { stubNode as node } from "../../../test/support/nornicctl.js";
+import { stubNode as node } from "../../../test/support/nornicctl.ts";
 
 const ID = "n:a/b/property:x/eu:1,us:1";
 const CONFLICT = {

@@ -1,11 +1,11 @@
-import { type NodeSummary, summaryText } from "../../../pkg/base/caption.js";
-import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.js";
-import { printable } from "../../../pkg/base/printable.js";
-import { sh } from "../../../pkg/base/shell.js";
-import type { Client, Json } from "../client.js";
-import { type Failure, usageError } from "../failure.js";
-import { type CommandResult, table } from "../output.js";
-import { list, object, responseResult, show, unexpected } from "../response-fields.js";
+import { type NodeSummary, summaryText } from "../../../pkg/base/caption.ts";
+import { findRoundedInteger, stringifyJson } from "../../../pkg/base/index.ts";
+import { printable } from "../../../pkg/base/printable.ts";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Client, Json } from "../client.ts";
+import { type Failure, usageError } from "../failure.ts";
+import { type CommandResult, table } from "../output.ts";
+import { list, object, responseResult, show, unexpected } from "../response-fields.ts";
 
 const HEAD = ["id", "entity", "field", "kind", "winner", "losers", "current"];
 

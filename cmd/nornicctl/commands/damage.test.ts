@@ -2,10 +2,10 @@ import { existsSync, mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { openSqliteStorage } from "../../../pkg/storage/index.js";
-import { openConnection } from "../../../pkg/storage/sqlite/connection.js";
-import { Entries } from "../../../test/contract/entries.js";
-import { run } from "../../../test/support/nornicctl.js";
+import { openSqliteStorage } from "../../../pkg/storage/index.ts";
+import { openConnection } from "../../../pkg/storage/sqlite/connection.ts";
+import { Entries } from "../../../test/contract/entries.ts";
+import { run } from "../../../test/support/nornicctl.ts";
 
 /** The name of a WAL segment that starts at index 1. */
 const FIRST_SEGMENT = `${"1".padStart(10, "0")}-${"1".padStart(20, "0")}.log`;

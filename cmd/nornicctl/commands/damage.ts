@@ -1,29 +1,29 @@
 import { writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { FILES, walDirectory } from "../../../pkg/data-dir/layout.js";
-import { moveFiles } from "../../../pkg/data-dir/move-files.js";
-import { fileCheck } from "../../../pkg/replication/ports/content.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { FILES, walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { moveFiles } from "../../../pkg/data-dir/move-files.ts";
+import { fileCheck } from "../../../pkg/replication/ports/content.ts";
 import {
   type ContentCheck,
   damageText,
   isValidContent,
   nameOfKey,
-} from "../../../pkg/replication/ports/index.js";
+} from "../../../pkg/replication/ports/index.ts";
 import {
   listSetAside,
   SET_ASIDE_DIRECTORY,
   unusedName,
-} from "../../../pkg/replication/set-aside/inventory.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { firstIndexOf } from "../../../pkg/wal/index.js";
-import type { StoppedState } from "../../../pkg/wiring/kinds/state-kind.js";
-import { EXIT } from "../../exit-codes.js";
-import type { CommandResult } from "../output.js";
-import { UNCHECKED_VALUES } from "./status.js";
-import { type LockedNode, type StateOptions, withStoppedNode } from "./stopped-state.js";
+} from "../../../pkg/replication/set-aside/inventory.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { firstIndexOf } from "../../../pkg/wal/index.ts";
+import type { StoppedState } from "../../../pkg/wiring/kinds/state-kind.ts";
+import { EXIT } from "../../exit-codes.ts";
+import type { CommandResult } from "../output.ts";
+import { UNCHECKED_VALUES } from "./status.ts";
+import { type LockedNode, type StateOptions, withStoppedNode } from "./stopped-state.ts";
 
 const REPAIR = "next: nornicctl damage repair";
 const RESTORE = "next: nornicctl snapshot restore --force FILE";

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { regionProblems } from "../../../pkg/replication/health/region-problems.js";
-import { reportProblems } from "../../../pkg/replication/health/report-problems.js";
-import { conflictProblem } from "../../../pkg/replication/history/health.js";
-import { stubNode } from "../../../test/support/nornicctl.js";
+import { regionProblems } from "../../../pkg/replication/health/region-problems.ts";
+import { reportProblems } from "../../../pkg/replication/health/report-problems.ts";
+import { conflictProblem } from "../../../pkg/replication/history/health.ts";
+import { stubNode } from "../../../test/support/nornicctl.ts";
 
 it.each(["status", "upgrade status"])("%s names the inactive protections", async (command) => {
   const history = { conflicts: [], inactive: ["history check of bookmarks"] };

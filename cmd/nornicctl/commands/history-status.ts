@@ -1,6 +1,6 @@
-import type { Json } from "../client.js";
-import { bytesText } from "../output.js";
-import { list, object, show } from "../response-fields.js";
+import type { Json } from "../client.ts";
+import { bytesText } from "../output.ts";
+import { list, object, show } from "../response-fields.ts";
 
 type Row = readonly [name: string, value: string];
 

@@ -1,11 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
-import type { AdminArgs, RoutedAction } from "../../../pkg/replication/requests.js";
-import type { Client, Json } from "../client.js";
-import { Failure } from "../failure.js";
-import { type CommandResult, table } from "../output.js";
-import { list, object, responseResult, show, unexpected } from "../response-fields.js";
-import { filesText } from "./files/status.js";
-import { conflictsText } from "./history-status.js";
+import type { AdminArgs, RoutedAction } from "../../../pkg/replication/requests.ts";
+import type { Client, Json } from "../client.ts";
+import { Failure } from "../failure.ts";
+import { type CommandResult, table } from "../output.ts";
+import { list, object, responseResult, show, unexpected } from "../response-fields.ts";
+import { filesText } from "./files/status.ts";
+import { conflictsText } from "./history-status.ts";
 
 const MEMBERS_HEAD = ["member", "address", "role", "healthy", "match", "lag"];
 const OPTIONAL_COLUMNS = {

@@ -1,6 +1,6 @@
-import type { Client } from "../client.js";
-import { bytesText, type CommandResult } from "../output.js";
-import { responseResult } from "../response-fields.js";
+import type { Client } from "../client.ts";
+import { bytesText, type CommandResult } from "../output.ts";
+import { responseResult } from "../response-fields.ts";
 
 /** Returns the free space in the contacted node's files to the file system. */
 export async function reclaim(client: Client): Promise<CommandResult> {

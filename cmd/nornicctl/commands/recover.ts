@@ -1,23 +1,23 @@
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { type StoredIdentity, writeIdentity } from "../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { type StoredIdentity, writeIdentity } from "../../../pkg/data-dir/identity.ts";
+import { walDirectory } from "../../../pkg/data-dir/layout.ts";
 import {
   type Declaration,
   forceSingleVoter,
   type RecoveryInfo,
   supersedeMembers,
-} from "../../../pkg/replication/raft/force-recovery.js";
-import { type NodeSystem, nodeSystem } from "../../../pkg/wiring/node-system.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
-import type { Io } from "../io.js";
-import { type CommandResult, rangeText, table } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { catchUp, type RecoverOptions } from "./rebuild/catch-up.js";
-import { membershipBeforeRebuild } from "./rebuild/take-inventory.js";
-import { declareLost, type LossOptions } from "./recover/declare-lost.js";
-import { withStoppedMember } from "./recover/stopped-member.js";
-import { requireLog } from "./wal.js";
+} from "../../../pkg/replication/raft/force-recovery.ts";
+import { type NodeSystem, nodeSystem } from "../../../pkg/wiring/node-system.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, usageError } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { type CommandResult, rangeText, table } from "../output.ts";
+import { directoriesOf } from "../settings.ts";
+import { catchUp, type RecoverOptions } from "./rebuild/catch-up.ts";
+import { membershipBeforeRebuild } from "./rebuild/take-inventory.ts";
+import { declareLost, type LossOptions } from "./recover/declare-lost.ts";
+import { withStoppedMember } from "./recover/stopped-member.ts";
+import { requireLog } from "./wal.ts";
 
 /**
  * Recovers from permanent quorum loss by making the stopped node the only voter, with its whole

@@ -1,7 +1,7 @@
-import { sh } from "../../../pkg/base/shell.js";
-import type { Client, Json } from "../client.js";
-import { type CommandResult, table } from "../output.js";
-import { list, object, responseResult, show } from "../response-fields.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Client, Json } from "../client.ts";
+import { type CommandResult, table } from "../output.ts";
+import { list, object, responseResult, show } from "../response-fields.ts";
 
 export interface SourceOptions {
   readonly from?: string;

@@ -1,31 +1,31 @@
 import { existsSync, mkdirSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
 import {
   type DataDirectories,
   databaseFile,
   FILES,
   walDirectory,
-} from "../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
-import { hasRegionHistory } from "../../../pkg/database/wiring/check-store-mode.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { inspectStore, type StoreInfo } from "../../../pkg/storage/inspect-store.js";
+} from "../../../pkg/data-dir/layout.ts";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.ts";
+import { hasRegionHistory } from "../../../pkg/database/wiring/check-store-mode.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { inspectStore, type StoreInfo } from "../../../pkg/storage/inspect-store.ts";
 import {
   copyRegionAsGraph,
   dropRegionTables,
-} from "../../../pkg/storage/migrations/revert-region.js";
-import { type LogView, readLog } from "../../../pkg/wal/index.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
-import type { Io } from "../io.js";
-import { type CommandResult, table } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { restoreLocked, snapshotSource } from "./snapshot/restore.js";
-import { saveState } from "./snapshot/save.js";
-import { requireGraph } from "./stopped-state.js";
+} from "../../../pkg/storage/migrations/revert-region.ts";
+import { type LogView, readLog } from "../../../pkg/wal/index.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { type CommandResult, table } from "../output.ts";
+import { directoriesOf } from "../settings.ts";
+import { restoreLocked, snapshotSource } from "./snapshot/restore.ts";
+import { saveState } from "./snapshot/save.ts";
+import { requireGraph } from "./stopped-state.ts";
 
 /** Holds the copy of the store while it is converted. */
 const workDirectory = ({ dataDir }: DataDirectories) => join(dataDir, FILES.revertStage);

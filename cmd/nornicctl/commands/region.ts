@@ -1,7 +1,7 @@
-import { sh } from "../../../pkg/base/shell.js";
-import type { Client, Json } from "../client.js";
-import { bytesText, type CommandResult, table } from "../output.js";
-import { list, responseResult, show, unexpected } from "../response-fields.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Client, Json } from "../client.ts";
+import { bytesText, type CommandResult, table } from "../output.ts";
+import { list, responseResult, show, unexpected } from "../response-fields.ts";
 
 /** The states that need no action. Giving a region up is deliberate. */
 const HEALTHY_STATES: ReadonlySet<unknown> = new Set(["streaming", "waiting", "given_up"]);

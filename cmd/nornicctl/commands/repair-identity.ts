@@ -1,36 +1,36 @@
 /** Rewrites a corrupt `node.json` or `history.json` beside a valid log. */
 
 import { join } from "node:path";
-import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.js";
+import { formatHostPort, type LoadedConfig } from "../../../pkg/config/index.ts";
 import {
   IDENTITY_FILE,
   newIdentity,
   peekIdentity,
   type StoredIdentity,
   writeIdentity,
-} from "../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
-import { STORED_GRAPH } from "../../../pkg/data-dir/stored-kinds.js";
+} from "../../../pkg/data-dir/identity.ts";
+import { walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.ts";
+import { STORED_GRAPH } from "../../../pkg/data-dir/stored-kinds.ts";
 import {
   HISTORY_FILE,
   type HistoryLocation,
   readHistoryFile,
   writeStoredHistory,
-} from "../../../pkg/replication/history/history-file.js";
-import { allMembers } from "../../../pkg/replication/raft/core/membership.js";
-import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { systemRandom } from "../../../pkg/runtime/node/random.js";
-import { type LogView, readLog } from "../../../pkg/wal/index.js";
-import { historyFromBackup } from "../../../pkg/wiring/copies/history-from-backup.js";
-import { withBackupCopies } from "../../../pkg/wiring/copies/open-backup-copies.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
-import type { CommandResult } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { type StateOptions, withStoppedNode } from "./stopped-state.js";
-import { requireLog } from "./wal.js";
+} from "../../../pkg/replication/history/history-file.ts";
+import { allMembers } from "../../../pkg/replication/raft/core/membership.ts";
+import { readRecoveryInfo } from "../../../pkg/replication/raft/force-recovery.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { systemRandom } from "../../../pkg/runtime/node/random.ts";
+import { type LogView, readLog } from "../../../pkg/wal/index.ts";
+import { historyFromBackup } from "../../../pkg/wiring/copies/history-from-backup.ts";
+import { withBackupCopies } from "../../../pkg/wiring/copies/open-backup-copies.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, usageError } from "../failure.ts";
+import type { CommandResult } from "../output.ts";
+import { directoriesOf } from "../settings.ts";
+import { type StateOptions, withStoppedNode } from "./stopped-state.ts";
+import { requireLog } from "./wal.ts";
 
 const locationOf = (loaded: LoadedConfig): HistoryLocation => ({
   fileSystem: nodeFileSystem(),

@@ -2,7 +2,7 @@ import { mkdtempSync, readFileSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it } from "vitest";
-import { run, stubNode } from "../../../test/support/nornicctl.js";
+import { run, stubNode } from "../../../test/support/nornicctl.ts";
 
 const SETTINGS = {
   NORNICDB_HTTP_ADDR: "127.0.0.1:0",

@@ -1,15 +1,15 @@
 import { writeFileSync } from "node:fs";
 import os from "node:os";
 import { buffer } from "node:stream/consumers";
-import { VERSION } from "../../../pkg/base/version.js";
-import { EXIT } from "../../exit-codes.js";
-import type { Client, Json } from "../client.js";
-import { runChecks } from "../doctor/checks.js";
-import { toFailure } from "../failure.js";
-import type { Io } from "../io.js";
-import { bytesText, type CommandResult } from "../output.js";
-import type { SettingsOptions } from "../settings.js";
-import { configShow } from "./config.js";
+import { VERSION } from "../../../pkg/base/version.ts";
+import { EXIT } from "../../exit-codes.ts";
+import type { Client, Json } from "../client.ts";
+import { runChecks } from "../doctor/checks.ts";
+import { toFailure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { bytesText, type CommandResult } from "../output.ts";
+import type { SettingsOptions } from "../settings.ts";
+import { configShow } from "./config.ts";
 
 /** Diagnostic endpoints. None of them returns user data. */
 const PAGES = [

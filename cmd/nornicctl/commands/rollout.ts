@@ -1,14 +1,14 @@
 /** Tries the release of one member, while the others still have the previous one. */
 
 import { setTimeout as pause } from "node:timers/promises";
-import { sh } from "../../../pkg/base/shell.js";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { EXIT } from "../../exit-codes.js";
-import type { Client, Json } from "../client.js";
-import { Failure, toFailure, usageError } from "../failure.js";
-import type { Io } from "../io.js";
-import type { CommandResult } from "../output.js";
-import { list, object, show } from "../response-fields.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { EXIT } from "../../exit-codes.ts";
+import type { Client, Json } from "../client.ts";
+import { Failure, toFailure, usageError } from "../failure.ts";
+import type { Io } from "../io.ts";
+import type { CommandResult } from "../output.ts";
+import { list, object, show } from "../response-fields.ts";
 
 /** As `--start-timeout` of `run`, so that a long migration is not interrupted. */
 const TIMEOUT_MS = 600_000;

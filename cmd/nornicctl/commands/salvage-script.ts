@@ -1,12 +1,12 @@
-import { printableLines } from "../../../pkg/base/printable.js";
-import { sh } from "../../../pkg/base/shell.js";
-import { EXIT } from "../../exit-codes.js";
-import type { Client, Json } from "../client.js";
-import { Failure } from "../failure.js";
-import type { Io } from "../io.js";
-import type { CommandResult } from "../output.js";
-import { list, show } from "../response-fields.js";
-import { stateText } from "./salvage.js";
+import { printableLines } from "../../../pkg/base/printable.ts";
+import { sh } from "../../../pkg/base/shell.ts";
+import { EXIT } from "../../exit-codes.ts";
+import type { Client, Json } from "../client.ts";
+import { Failure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import type { CommandResult } from "../output.ts";
+import { list, show } from "../response-fields.ts";
+import { stateText } from "./salvage.ts";
 
 const HEADER = `-- These writes ran on other data. Review each one before you run it:
 -- * A rowid or another value that the application had read may now belong to another row.

@@ -1,8 +1,8 @@
-import { stringifyJson } from "../../../pkg/base/index.js";
-import { sh } from "../../../pkg/base/shell.js";
-import type { Client, Json } from "../client.js";
-import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
-import { list, responseResult, show, unexpected } from "../response-fields.js";
+import { stringifyJson } from "../../../pkg/base/index.ts";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Client, Json } from "../client.ts";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.ts";
+import { list, responseResult, show, unexpected } from "../response-fields.ts";
 
 const HEAD = ["id", "entries", "writes", "size", "salvaged", "new primary", "replayed"];
 

@@ -1,23 +1,23 @@
 import { createReadStream, createWriteStream, openSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { IDENTITY_FILE } from "../../../pkg/data-dir/identity.js";
-import type { DataDirectories } from "../../../pkg/data-dir/layout.js";
-import { pendingRejoin } from "../../../pkg/data-dir/rejoin.js";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { IDENTITY_FILE } from "../../../pkg/data-dir/identity.ts";
+import type { DataDirectories } from "../../../pkg/data-dir/layout.ts";
+import { pendingRejoin } from "../../../pkg/data-dir/rejoin.ts";
 import {
   boundProblem,
   filesUnder,
   listSetAside,
   type SetAsideItem,
-} from "../../../pkg/replication/set-aside/index.js";
-import { decodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { decodeImage } from "../../../pkg/state-machine/snapshot-codec.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
-import { bytesText, type CommandResult, table, timeText } from "../output.js";
-import { directoriesOf } from "../settings.js";
+} from "../../../pkg/replication/set-aside/index.ts";
+import { decodeSnapshot } from "../../../pkg/replication/snapshot/container.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { decodeImage } from "../../../pkg/state-machine/snapshot-codec.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, usageError } from "../failure.ts";
+import { bytesText, type CommandResult, table, timeText } from "../output.ts";
+import { directoriesOf } from "../settings.ts";
 
 const CONTENTS: Readonly<Record<SetAsideItem["kind"], string>> = {
   repair: "replaced by a repair",

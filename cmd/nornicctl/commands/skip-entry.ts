@@ -1,10 +1,10 @@
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { decodeLoggedCommand } from "../../../pkg/state-machine/decode-entry.js";
-import { nodeSystem } from "../../../pkg/wiring/node-system.js";
-import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
-import { EXIT } from "../../exit-codes.js";
-import { type CommandResult, table } from "../output.js";
-import { nodeDirectories } from "./set-aside.js";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { decodeLoggedCommand } from "../../../pkg/state-machine/decode-entry.ts";
+import { nodeSystem } from "../../../pkg/wiring/node-system.ts";
+import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { type CommandResult, table } from "../output.ts";
+import { nodeDirectories } from "./set-aside.ts";
 
 const WAIT_MS = 15_000;
 const FORCED_WAIT_MS = 3_000;

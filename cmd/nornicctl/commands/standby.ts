@@ -1,9 +1,9 @@
-import { sh } from "../../../pkg/base/shell.js";
-import type { Client, Json } from "../client.js";
-import { ownReport } from "../health-reports.js";
-import { type CommandResult, timeText } from "../output.js";
-import { list, object, responseResult, show } from "../response-fields.js";
-import { leaderOf } from "./member.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Client, Json } from "../client.ts";
+import { ownReport } from "../health-reports.ts";
+import { type CommandResult, timeText } from "../output.ts";
+import { list, object, responseResult, show } from "../response-fields.ts";
+import { leaderOf } from "./member.ts";
 
 export interface PromoteOptions {
   /** Promote even if acknowledged writes may be lost. */

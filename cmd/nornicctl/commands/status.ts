@@ -1,23 +1,23 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { sh } from "../../../pkg/base/shell.js";
-import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import { isFailure, needsAttention } from "../../../pkg/replication/health/verdict.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import { clusterProblems } from "../../../pkg/replication/health/cluster.ts";
+import { isFailure, needsAttention } from "../../../pkg/replication/health/verdict.ts";
 import {
   diagnosisText,
   type HealthProblem,
   type ProblemCode,
-} from "../../../pkg/replication/problem.js";
-import { EXIT } from "../../exit-codes.js";
-import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.js";
-import { attributed, leaderReport, ownReport } from "../health-reports.js";
-import type { Io } from "../io.js";
-import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.js";
-import { list, object, show, unexpected } from "../response-fields.js";
-import { backupStatus } from "./backup-status.js";
-import { filesStatus, filesText } from "./files/status.js";
-import { conflictsText, historyRows, setAsideRows } from "./history-status.js";
-import { membersText } from "./member.js";
-import { regionsText } from "./region-recovery.js";
+} from "../../../pkg/replication/problem.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../client.ts";
+import { attributed, leaderReport, ownReport } from "../health-reports.ts";
+import type { Io } from "../io.ts";
+import { bytesText, type CommandResult, rangeText, table, timeText } from "../output.ts";
+import { list, object, show, unexpected } from "../response-fields.ts";
+import { backupStatus } from "./backup-status.ts";
+import { filesStatus, filesText } from "./files/status.ts";
+import { conflictsText, historyRows, setAsideRows } from "./history-status.ts";
+import { membersText } from "./member.ts";
+import { regionsText } from "./region-recovery.ts";
 
 /** Shows the role, log and known members of the contacted node; exit 2 if it is unhealthy. */
 export async function status(client: Client): Promise<CommandResult> {

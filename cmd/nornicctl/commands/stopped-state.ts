@@ -1,27 +1,27 @@
 import { existsSync } from "node:fs";
 import { resolve } from "node:path";
 import { pathToFileURL } from "node:url";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { peekIdentity } from "../../../pkg/data-dir/identity.js";
-import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
-import { findFiles } from "../../../pkg/data-dir/node-files.js";
-import { RestoreTarget } from "../../../pkg/data-dir/restore-target.js";
-import { storedKind } from "../../../pkg/data-dir/stored-kinds.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";
-import { OWN_KIND, ownKind } from "../../../pkg/wiring/kinds/own.js";
-import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../pkg/data-dir/identity.ts";
+import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.ts";
+import { findFiles } from "../../../pkg/data-dir/node-files.ts";
+import { RestoreTarget } from "../../../pkg/data-dir/restore-target.ts";
+import { storedKind } from "../../../pkg/data-dir/stored-kinds.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.ts";
+import { OWN_KIND, ownKind } from "../../../pkg/wiring/kinds/own.ts";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.ts";
 import type {
   OfflineAccess,
   StateKind,
   StoppedNode,
-} from "../../../pkg/wiring/kinds/state-kind.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
-import { directoriesOf } from "../settings.js";
+} from "../../../pkg/wiring/kinds/state-kind.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, usageError } from "../failure.ts";
+import { directoriesOf } from "../settings.ts";
 
 const BUILT_IN: readonly StateKind[] = [GRAPH_KIND, SQLITE_KIND, DEFINED_KIND];
 const ONLINE =

@@ -1,8 +1,8 @@
-import { printable } from "../../../pkg/base/printable.js";
-import type { Client, Json } from "../client.js";
-import { type CommandResult, table } from "../output.js";
-import { pathSegment } from "../path-segment.js";
-import { list, responseResult, show, unexpected } from "../response-fields.js";
+import { printable } from "../../../pkg/base/printable.ts";
+import type { Client, Json } from "../client.ts";
+import { type CommandResult, table } from "../output.ts";
+import { pathSegment } from "../path-segment.ts";
+import { list, responseResult, show, unexpected } from "../response-fields.ts";
 
 const PATH = "/admin/transactions";
 const HEAD = ["id", "protocol", "user", "state", "since", "waits for", "statement"];

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { stubNode } from "../../../test/support/nornicctl.js";
+import { stubNode } from "../../../test/support/nornicctl.ts";
 
 const member = { state: "ready", newest: 9, newestVersion: 1, newestCommands: ["set"] };
 

@@ -1,7 +1,7 @@
-import type { Client, Json } from "../client.js";
-import { type CommandResult, table } from "../output.js";
-import { list, object, responseResult, show, unexpected } from "../response-fields.js";
-import { inactiveRows } from "./history-status.js";
+import type { Client, Json } from "../client.ts";
+import { type CommandResult, table } from "../output.ts";
+import { list, object, responseResult, show, unexpected } from "../response-fields.ts";
+import { inactiveRows } from "./history-status.ts";
 
 /** Exit 2 if a member is not ready to upgrade. */
 export async function upgradeStatus(client: Client): Promise<CommandResult> {

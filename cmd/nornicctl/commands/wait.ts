@@ -1,11 +1,11 @@
 import { setTimeout as pause } from "node:timers/promises";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { EXIT } from "../../exit-codes.js";
-import { Client, type ClientOptions } from "../client.js";
-import { toFailure } from "../failure.js";
-import type { Io } from "../io.js";
-import { type CommandResult, table } from "../output.js";
-import { list, object, show } from "../response-fields.js";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Client, type ClientOptions } from "../client.ts";
+import { toFailure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { type CommandResult, table } from "../output.ts";
+import { list, object, show } from "../response-fields.ts";
 
 const TIMEOUT_MS = 120_000;
 const POLL_MS = 500;

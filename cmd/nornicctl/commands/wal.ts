@@ -1,11 +1,11 @@
-import { sh } from "../../../pkg/base/shell.js";
-import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, usageError } from "../failure.js";
-import type { Io } from "../io.js";
-import { bytesText, type CommandResult, rangeText, table } from "../output.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import { type DataDirectories, walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { cutLog, type LogInfo, verifyLog } from "../../../pkg/wal/index.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, usageError } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { bytesText, type CommandResult, rangeText, table } from "../output.ts";
 
 export const DIRECTORY_HINT =
   "pass the node's data directory with --data-dir, or its configuration file with --config";

@@ -1,16 +1,16 @@
-import { messageOf } from "../../../pkg/base/message-of.js";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { peekIdentity } from "../../../pkg/data-dir/identity.js";
-import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { checkStoppedPath } from "../../../pkg/wiring/sqlite/node/application-path.js";
-import { unlistedOfStopped } from "../../../pkg/wiring/sqlite/stopped-writes.js";
-import { withFilesChecked } from "../../check-files.js";
-import type { Client, ClientOptions } from "../client.js";
-import type { Io } from "../io.js";
-import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.js";
-import { checkClocks } from "./clocks.js";
-import { checkCredentials } from "./credentials.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../pkg/data-dir/identity.ts";
+import { ARBITER_LIMITS } from "../../../pkg/replication/arbiter/limits.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { checkStoppedPath } from "../../../pkg/wiring/sqlite/node/application-path.ts";
+import { unlistedOfStopped } from "../../../pkg/wiring/sqlite/stopped-writes.ts";
+import { withFilesChecked } from "../../check-files.ts";
+import type { Client, ClientOptions } from "../client.ts";
+import type { Io } from "../io.ts";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "../settings.ts";
+import { checkClocks } from "./clocks.ts";
+import { checkCredentials } from "./credentials.ts";
 import {
   checkConfiguration,
   checkDirectories,
@@ -18,12 +18,12 @@ import {
   checkSync,
   isLocked,
   isRunning,
-} from "./data.js";
-import type { Finding } from "./finding.js";
-import { checkHistory, checkSetAside } from "./history.js";
-import { checkClock, checkMemory, checkOpenFiles, checkSqlite } from "./machine.js";
-import { findNode, holdsLeases } from "./own-node.js";
-import { checkPorts } from "./ports.js";
+} from "./data.ts";
+import type { Finding } from "./finding.ts";
+import { checkHistory, checkSetAside } from "./history.ts";
+import { checkClock, checkMemory, checkOpenFiles, checkSqlite } from "./machine.ts";
+import { findNode, holdsLeases } from "./own-node.ts";
+import { checkPorts } from "./ports.ts";
 
 type Check = () => Finding | readonly Finding[] | Promise<Finding | readonly Finding[]>;
 
@@ -87,7 +87,7 @@ function checksOf(loaded: LoadedConfig, io: Io, find: FindNode): Readonly<Record
       return { name: found.code, status: "fail", detail: found.cause, next: found.remedy };
     },
     "set-aside": () => checkSetAside(directories, loaded.config.setAsideMaxBytes),
-    backup: async () => (await import("./backup.js")).checkBackup(loaded.config, await find()),
+    backup: async () => (await import("./backup.ts")).checkBackup(loaded.config, await find()),
     ports: () => {
       const { nodeId } = peekIdentity(nodeFileSystem(), directories.replicationDir);
       return checkPorts(loaded, isLocked(directories) ? nodeId : undefined);

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { clockFindings } from "./clocks.js";
+import { clockFindings } from "./clocks.ts";
 
 const roundTrip = { sentMs: 100_000, receivedMs: 103_000 };
 

@@ -1,7 +1,7 @@
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import type { Client, Json } from "../client.js";
-import { object, show } from "../response-fields.js";
-import type { Finding } from "./finding.js";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import type { Client, Json } from "../client.ts";
+import { object, show } from "../response-fields.ts";
+import type { Finding } from "./finding.ts";
 
 /** Tolerated clock skew. Synchronized clocks differ by far less. */
 const SKEW_TOLERANCE_MS = 1_000;

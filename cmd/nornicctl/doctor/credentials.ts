@@ -1,8 +1,8 @@
-import { Client } from "../client.js";
-import { Failure } from "../failure.js";
-import type { Io } from "../io.js";
-import { object, show } from "../response-fields.js";
-import type { Finding } from "./finding.js";
+import { Client } from "../client.ts";
+import { Failure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { object, show } from "../response-fields.ts";
+import type { Finding } from "./finding.ts";
 
 const name = "credentials";
 const REJECTED = "rejected";

@@ -1,20 +1,20 @@
 import { accessSync, constants, existsSync } from "node:fs";
 import { dirname, join, resolve } from "node:path";
-import { messageOf } from "../../../pkg/base/message-of.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
 import {
   type Config,
   ConfigError,
   type LoadedConfig,
   renderProblems,
-} from "../../../pkg/config/index.js";
-import { type DataDirectories, directoriesIn, walDirectory } from "../../../pkg/data-dir/layout.js";
-import { LogError } from "../../../pkg/replication/ports/index.js";
-import type { FileSystem } from "../../../pkg/runtime/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { verifyLog } from "../../../pkg/wal/index.js";
-import { bytesText } from "../output.js";
-import type { Finding } from "./finding.js";
+} from "../../../pkg/config/index.ts";
+import { type DataDirectories, directoriesIn, walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { LogError } from "../../../pkg/replication/ports/index.ts";
+import type { FileSystem } from "../../../pkg/runtime/index.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { verifyLog } from "../../../pkg/wal/index.ts";
+import { bytesText } from "../output.ts";
+import type { Finding } from "./finding.ts";
 
 const SPACE_WARN_BYTES = 1024 * 1024 * 1024;
 const SYNC_COUNT = 50;

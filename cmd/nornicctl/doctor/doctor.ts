@@ -1,20 +1,20 @@
-import { clearStartFailure } from "../../../pkg/data-dir/start-failure.js";
-import { EXIT } from "../../exit-codes.js";
-import { toFailure } from "../failure.js";
-import type { Io } from "../io.js";
-import { type CommandResult, table } from "../output.js";
-import { directoriesOf } from "../settings.js";
-import { runChecks } from "./checks.js";
-import { isRunning } from "./data.js";
-import type { Finding } from "./finding.js";
-import { checkLastStart, checkOwner } from "./last-start.js";
-import { checkLauncher } from "./launcher.js";
-import { withServerName } from "./own-node.js";
-import type { Context, DoctorOptions } from "./recovery/context.js";
-import { type Assessment, diagnose } from "./recovery/diagnose.js";
-import { execute, type RunCommand } from "./recovery/execute.js";
-import { type Plan, planText, refusal } from "./recovery/plan.js";
-import { examineWitness } from "./witness.js";
+import { clearStartFailure } from "../../../pkg/data-dir/start-failure.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { toFailure } from "../failure.ts";
+import type { Io } from "../io.ts";
+import { type CommandResult, table } from "../output.ts";
+import { directoriesOf } from "../settings.ts";
+import { runChecks } from "./checks.ts";
+import { isRunning } from "./data.ts";
+import type { Finding } from "./finding.ts";
+import { checkLastStart, checkOwner } from "./last-start.ts";
+import { checkLauncher } from "./launcher.ts";
+import { withServerName } from "./own-node.ts";
+import type { Context, DoctorOptions } from "./recovery/context.ts";
+import { type Assessment, diagnose } from "./recovery/diagnose.ts";
+import { execute, type RunCommand } from "./recovery/execute.ts";
+import { type Plan, planText, refusal } from "./recovery/plan.ts";
+import { examineWitness } from "./witness.ts";
 
 const NOTHING_EXAMINED: Finding = {
   name: "node",

@@ -1,16 +1,16 @@
-import type { DataDirectories } from "../../../pkg/data-dir/layout.js";
-import { pendingRejoin } from "../../../pkg/data-dir/rejoin.js";
-import { readHistoryFile } from "../../../pkg/replication/history/history-file.js";
-import { describeConflict } from "../../../pkg/replication/history/index.js";
+import type { DataDirectories } from "../../../pkg/data-dir/layout.ts";
+import { pendingRejoin } from "../../../pkg/data-dir/rejoin.ts";
+import { readHistoryFile } from "../../../pkg/replication/history/history-file.ts";
+import { describeConflict } from "../../../pkg/replication/history/index.ts";
 import {
   boundProblem,
   listSetAside,
   SET_ASIDE_HINT,
   totalBytes,
-} from "../../../pkg/replication/set-aside/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { bytesText } from "../output.js";
-import type { Finding } from "./finding.js";
+} from "../../../pkg/replication/set-aside/index.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { bytesText } from "../output.ts";
+import type { Finding } from "./finding.ts";
 
 /** Reports a pending rejoin, or the history conflicts that the node last recorded. */
 export function checkHistory(directories: DataDirectories): Finding[] {

@@ -1,13 +1,13 @@
 import { statSync } from "node:fs";
 import { resolve } from "node:path";
-import { sh } from "../../../pkg/base/shell.js";
-import type { Config } from "../../../pkg/config/index.js";
-import { directoriesIn } from "../../../pkg/data-dir/layout.js";
-import { readStartFailure, type StartFailure } from "../../../pkg/data-dir/start-failure.js";
-import { timeText } from "../output.js";
-import { show } from "../response-fields.js";
-import { nearestExistingDirectory } from "./data.js";
-import type { Finding } from "./finding.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { Config } from "../../../pkg/config/index.ts";
+import { directoriesIn } from "../../../pkg/data-dir/layout.ts";
+import { readStartFailure, type StartFailure } from "../../../pkg/data-dir/start-failure.ts";
+import { timeText } from "../output.ts";
+import { show } from "../response-fields.ts";
+import { nearestExistingDirectory } from "./data.ts";
+import type { Finding } from "./finding.ts";
 
 /** Reports the error that the last start of a stopped node has recorded. */
 export function checkLastStart(config: Config): Finding[] {

@@ -1,10 +1,10 @@
 import { existsSync, readdirSync } from "node:fs";
 import { extname, join, resolve } from "node:path";
-import { sh } from "../../../pkg/base/shell.js";
-import type { LoadedConfig } from "../../../pkg/config/index.js";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
-import { directoriesOf } from "../settings.js";
-import type { Finding } from "./finding.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import type { LoadedConfig } from "../../../pkg/config/index.ts";
+import { walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { directoriesOf } from "../settings.ts";
+import type { Finding } from "./finding.ts";
 
 /** The launcher keeps its nodes below `./data`, which a node of the default settings would use. */
 export function checkLauncher(loaded: LoadedConfig): Finding[] {

@@ -1,12 +1,12 @@
 import { readFileSync, statSync } from "node:fs";
 import { totalmem } from "node:os";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.js";
-import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.js";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.js";
-import { bytesText, timeText } from "../output.js";
-import type { Finding } from "./finding.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import { type DataDirectories, databaseFile } from "../../../pkg/data-dir/layout.ts";
+import { containerLimitBytes } from "../../../pkg/runtime/node/process-memory.ts";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { sqliteVersion } from "../../../pkg/storage/sqlite/connection.ts";
+import { bytesText, timeText } from "../output.ts";
+import type { Finding } from "./finding.ts";
 
 const MIB = 1024 * 1024;
 const MEMORY_FAIL_BYTES = 128 * MIB;

@@ -6,17 +6,17 @@ import {
   type HostPort,
   isWildcard,
   type LoadedConfig,
-} from "../../../pkg/config/index.js";
-import { peekIdentity } from "../../../pkg/data-dir/identity.js";
-import { FILES } from "../../../pkg/data-dir/layout.js";
-import { STORED_GRAPH, type StoredKind } from "../../../pkg/data-dir/stored-kinds.js";
-import { toCertificates } from "../../../pkg/runtime/node/certificates.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { Client, type ClientOptions, type Json } from "../client.js";
-import { parseEndpoints } from "../endpoint.js";
-import { requestAt } from "../http-request.js";
-import type { Io } from "../io.js";
-import { socketEndpoint } from "../local-node.js";
+} from "../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../pkg/data-dir/identity.ts";
+import { FILES } from "../../../pkg/data-dir/layout.ts";
+import { STORED_GRAPH, type StoredKind } from "../../../pkg/data-dir/stored-kinds.ts";
+import { toCertificates } from "../../../pkg/runtime/node/certificates.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { Client, type ClientOptions, type Json } from "../client.ts";
+import { parseEndpoints } from "../endpoint.ts";
+import { requestAt } from "../http-request.ts";
+import type { Io } from "../io.ts";
+import { socketEndpoint } from "../local-node.ts";
 
 const PROBE_TIMEOUT_MS = 2_000;
 

@@ -1,9 +1,9 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
-import { formatHostPort, type HostPort, type LoadedConfig } from "../../../pkg/config/index.js";
-import { STORED_SQLITE } from "../../../pkg/data-dir/stored-kinds.js";
-import type { Finding } from "./finding.js";
-import { mayHold, namesListener, ownEndpoint, runningNodeId } from "./own-node.js";
+import { formatHostPort, type HostPort, type LoadedConfig } from "../../../pkg/config/index.ts";
+import { STORED_SQLITE } from "../../../pkg/data-dir/stored-kinds.ts";
+import type { Finding } from "./finding.ts";
+import { mayHold, namesListener, ownEndpoint, runningNodeId } from "./own-node.ts";
 
 /**
  * Checks that each configured port is free, or is held by a running node.

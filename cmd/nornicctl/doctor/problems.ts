@@ -1,13 +1,13 @@
-import { problem, problemIf } from "../../../pkg/replication/catalogue.js";
-import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import { needsAttention } from "../../../pkg/replication/health/verdict.js";
-import type { Health } from "../../../pkg/replication/health-types.js";
-import type { HealthProblem } from "../../../pkg/replication/problem.js";
-import type { Client, Json } from "../client.js";
-import { Failure } from "../failure.js";
-import { attributed, ownReport } from "../health-reports.js";
-import { list, object, show, unexpected } from "../response-fields.js";
-import type { Finding } from "./finding.js";
+import { problem, problemIf } from "../../../pkg/replication/catalogue.ts";
+import { clusterProblems } from "../../../pkg/replication/health/cluster.ts";
+import { needsAttention } from "../../../pkg/replication/health/verdict.ts";
+import type { Health } from "../../../pkg/replication/health-types.ts";
+import type { HealthProblem } from "../../../pkg/replication/problem.ts";
+import type { Client, Json } from "../client.ts";
+import { Failure } from "../failure.ts";
+import { attributed, ownReport } from "../health-reports.ts";
+import { list, object, show, unexpected } from "../response-fields.ts";
+import type { Finding } from "./finding.ts";
 
 export interface NodeExamination {
   /** The `replication` object of `/health`. */

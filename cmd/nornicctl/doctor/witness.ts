@@ -1,10 +1,10 @@
-import type { Config } from "../../../pkg/config/index.js";
-import { ownReport } from "../health-reports.js";
-import { object, show } from "../response-fields.js";
-import { isRunning } from "./data.js";
-import type { Finding } from "./finding.js";
-import { ownEndpoint, probeJson } from "./own-node.js";
-import { toFinding } from "./problems.js";
+import type { Config } from "../../../pkg/config/index.ts";
+import { ownReport } from "../health-reports.ts";
+import { object, show } from "../response-fields.ts";
+import { isRunning } from "./data.ts";
+import type { Finding } from "./finding.ts";
+import { ownEndpoint, probeJson } from "./own-node.ts";
+import { toFinding } from "./problems.ts";
 
 /** @returns undefined if neither the settings nor `--endpoint` name a witness */
 export async function examineWitness(

@@ -2,11 +2,11 @@
 
 import { createReadStream } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { VERSION } from "../../../pkg/base/version.js";
-import { SOURCE_DEPTH_MAX } from "../../../pkg/database/transfer/script/cypher-script.js";
-import { EXIT } from "../../exit-codes.js";
-import { Failure, toFailure, usageError } from "../failure.js";
-import type { Io } from "../io.js";
+import { VERSION } from "../../../pkg/base/version.ts";
+import { SOURCE_DEPTH_MAX } from "../../../pkg/database/transfer/script/cypher-script.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure, toFailure, usageError } from "../failure.ts";
+import type { Io } from "../io.ts";
 
 export const greeting = (language: string): string =>
   `nornicctl ${VERSION}, ${language}. End a statement with ; or type help.\n`;

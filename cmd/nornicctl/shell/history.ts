@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
-import { passwordOffset } from "../../../pkg/base/redact-passwords.js";
-import { SECRET_PARAMETER } from "../../../pkg/database/transfer/script/shell-commands.js";
+import { passwordOffset } from "../../../pkg/base/redact-passwords.ts";
+import { SECRET_PARAMETER } from "../../../pkg/database/transfer/script/shell-commands.ts";
 
 export const HISTORY_LINES_MAX = 1000;
 

@@ -1,8 +1,8 @@
 import { isUtf8 } from "node:buffer";
 import { createInterface } from "node:readline";
 import { Readable } from "node:stream";
-import { EXIT } from "../../exit-codes.js";
-import { Failure } from "../failure.js";
+import { EXIT } from "../../exit-codes.ts";
+import { Failure } from "../failure.ts";
 
 const invalidEncoding = (message: string, next: string): Failure =>
   new Failure(EXIT.failed, "INVALID_ENCODING", message, next);

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { printerOf } from "./printers.js";
+import { printerOf } from "./printers.ts";
 
 it("CSV distinguishes the empty string from null", () => {
   let text = "";

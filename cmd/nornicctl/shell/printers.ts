@@ -1,14 +1,14 @@
-import { numberLiteral, stringifyJson } from "../../../pkg/base/index.js";
-import { printableJson, printableLines } from "../../../pkg/base/printable.js";
+import { numberLiteral, stringifyJson } from "../../../pkg/base/index.ts";
+import { printableJson, printableLines } from "../../../pkg/base/printable.ts";
 import {
   BYTE_ORDER_MARK,
   formulaWarning,
   toSpreadsheet,
-} from "../../../pkg/database/transfer/csv/spreadsheet.js";
-import { csvField } from "../../../pkg/database/transfer/quoting.js";
-import { usageError } from "../failure.js";
-import { TableRenderer } from "./table.js";
-import { valueJson, valueText } from "./values.js";
+} from "../../../pkg/database/transfer/csv/spreadsheet.ts";
+import { csvField } from "../../../pkg/database/transfer/quoting.ts";
+import { usageError } from "../failure.ts";
+import { TableRenderer } from "./table.ts";
+import { valueJson, valueText } from "./values.ts";
 
 export const FORMATS = ["table", "json", "csv", "plain"] as const;
 /** `spreadsheet` is `csv` under `--spreadsheet`. */

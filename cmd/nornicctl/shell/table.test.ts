@@ -1,6 +1,6 @@
 import stringWidth from "string-width";
 import { expect, it } from "vitest";
-import { TableRenderer } from "./table.js";
+import { TableRenderer } from "./table.ts";
 
 const draw = (columns: string[], rows: string[][], width?: number) => {
   const drawer = new TableRenderer(columns, rows, width);

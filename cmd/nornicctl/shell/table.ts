@@ -1,6 +1,6 @@
 import stringWidth from "string-width";
 import wrapAnsi from "wrap-ansi";
-import { printable } from "../../../pkg/base/printable.js";
+import { printable } from "../../../pkg/base/printable.ts";
 
 /** A table that would need narrower columns is printed as a list. */
 const COLUMN_WIDTH_MIN = 5;

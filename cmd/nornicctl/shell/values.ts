@@ -1,5 +1,5 @@
 import type { Node, Path, Relationship } from "neo4j-driver";
-import { numberLiteral } from "../../../pkg/base/index.js";
+import { numberLiteral } from "../../../pkg/base/index.ts";
 
 type Map = Readonly<Record<string, unknown>>;
 

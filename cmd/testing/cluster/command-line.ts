@@ -1,6 +1,6 @@
 import { statSync } from "node:fs";
 import { parseArgs } from "node:util";
-import { messageOf } from "../../../pkg/base/message-of.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
 
 export class UsageError extends Error {}
 

@@ -3,12 +3,12 @@
  * it acts on a running cluster (`faults.ts`), which it finds through the data directory.
  */
 
-import { messageOf } from "../../../pkg/base/message-of.js";
-import { EXIT } from "../../exit-codes.js";
-import { parseCommandLine, UsageError } from "./command-line.js";
-import { runSubcommand } from "./faults.js";
-import { planCluster } from "./plan.js";
-import { runCluster } from "./run-cluster.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { parseCommandLine, UsageError } from "./command-line.ts";
+import { runSubcommand } from "./faults.ts";
+import { planCluster } from "./plan.ts";
+import { runCluster } from "./run-cluster.ts";
 
 const HELP = `usage: nornic-replication cluster [options] [SCRIPT | -- COMMAND…]
 

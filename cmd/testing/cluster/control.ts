@@ -9,8 +9,8 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync
 import { createServer } from "node:http";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import type { NodeInfo } from "./node-status.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import type { NodeInfo } from "./node-status.ts";
 
 export interface Controlled {
   list(): readonly NodeInfo[];

@@ -1,4 +1,4 @@
-import { isReady, type NodeStatus, stateOf, tableOf } from "./node-status.js";
+import { isReady, type NodeStatus, stateOf, tableOf } from "./node-status.ts";
 
 /**
  * The launcher's output. A terminal keeps a table of the nodes below the scrolling lines. A pipe or

@@ -3,13 +3,13 @@
 import { spawn } from "node:child_process";
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
-import { sh } from "../../../pkg/base/shell.js";
-import { EXIT } from "../../exit-codes.js";
-import { type CommandLine, type Subcommand, UsageError } from "./command-line.js";
-import { findNodes, type RemoteNode } from "./control.js";
-import { type Link, Links } from "./links.js";
-import { hasPrimaryRegion, isReady, type NodeStatus, probe, tableOf } from "./node-status.js";
-import { DATA_DIRS, outsideListed, WITNESS } from "./plan.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { type CommandLine, type Subcommand, UsageError } from "./command-line.ts";
+import { findNodes, type RemoteNode } from "./control.ts";
+import { type Link, Links } from "./links.ts";
+import { hasPrimaryRegion, isReady, type NodeStatus, probe, tableOf } from "./node-status.ts";
+import { DATA_DIRS, outsideListed, WITNESS } from "./plan.ts";
 
 const POLL_MS = 200;
 const WAIT_MS_MAX = 60_000;

@@ -3,9 +3,9 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Environment } from "../launcher/index.js";
-import { controlDirectory } from "./control.js";
-import type { NodeInfo } from "./node-status.js";
+import type { Environment } from "../launcher/index.ts";
+import { controlDirectory } from "./control.ts";
+import type { NodeInfo } from "./node-status.ts";
 
 export type Link = readonly [NodeInfo, NodeInfo];
 

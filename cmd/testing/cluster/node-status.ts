@@ -1,6 +1,6 @@
 /** Reads and formats the state of running nodes. */
 
-import { type PlannedNode, WITNESS } from "./plan.js";
+import { type PlannedNode, WITNESS } from "./plan.ts";
 
 const PROBE_MS_MAX = 2_000;
 

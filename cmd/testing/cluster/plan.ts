@@ -9,8 +9,8 @@ import {
   loopback,
   numberedIds,
   type Topology,
-} from "../launcher/index.js";
-import { type CommandLine, type Flags, UsageError } from "./command-line.js";
+} from "../launcher/index.ts";
+import { type CommandLine, type Flags, UsageError } from "./command-line.ts";
 
 type Mode = Topology["mode"];
 

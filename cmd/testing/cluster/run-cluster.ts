@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import { EXIT } from "../../exit-codes.js";
-import { findNodes, serveControl } from "./control.js";
-import { Display } from "./display.js";
-import { hasPrimaryRegion, isReady, type NodeInfo, probe } from "./node-status.js";
-import { DEFAULT_PRIMARY_REGION, type Plan } from "./plan.js";
-import { Supervisor } from "./supervisor.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import { EXIT } from "../../exit-codes.ts";
+import { findNodes, serveControl } from "./control.ts";
+import { Display } from "./display.ts";
+import { hasPrimaryRegion, isReady, type NodeInfo, probe } from "./node-status.ts";
+import { DEFAULT_PRIMARY_REGION, type Plan } from "./plan.ts";
+import { Supervisor } from "./supervisor.ts";
 
 const REFRESH_MS = 1_000;
 /** For this many refreshes, a node that is not ready counts as starting normally. */

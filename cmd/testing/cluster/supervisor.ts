@@ -1,16 +1,16 @@
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "../../../pkg/base/message-of.js";
-import { sh } from "../../../pkg/base/shell.js";
-import { withPreload } from "../../run/preload-option.js";
-import { type Environment, LocalCluster, loopback } from "../launcher/index.js";
-import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.js";
-import type { Controlled } from "./control.js";
-import { Links } from "./links.js";
-import { type Application, obstacleToCopies, updateCopy } from "./member-directory.js";
-import type { NodeInfo } from "./node-status.js";
-import { DEFAULT_PRIMARY_REGION, type Plan, type PlannedNode } from "./plan.js";
+import { messageOf } from "../../../pkg/base/message-of.ts";
+import { sh } from "../../../pkg/base/shell.ts";
+import { withPreload } from "../../run/preload-option.ts";
+import { type Environment, LocalCluster, loopback } from "../launcher/index.ts";
+import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.ts";
+import type { Controlled } from "./control.ts";
+import { Links } from "./links.ts";
+import { type Application, obstacleToCopies, updateCopy } from "./member-directory.ts";
+import type { NodeInfo } from "./node-status.ts";
+import { DEFAULT_PRIMARY_REGION, type Plan, type PlannedNode } from "./plan.ts";
 
 /** A node that has not shut down after this time is killed. */
 const STOP_MS_MAX = 12_000;

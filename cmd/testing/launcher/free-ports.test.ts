@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { freePorts, isFree } from "./free-ports.js";
+import { freePorts, isFree } from "./free-ports.ts";
 
 it("no port is returned twice, although no server listens on it yet", async () => {
   // Without reservations, 250 random ports contain a duplicate in five rounds out of six.

@@ -7,15 +7,15 @@
  * workloads belong to the callers.
  */
 
-export { freePorts, isFree, loopback, loopbackAddresses } from "./free-ports.js";
-export { type LaunchOptions, LocalCluster } from "./local-cluster.js";
+export { freePorts, isFree, loopback, loopbackAddresses } from "./free-ports.ts";
+export { type LaunchOptions, LocalCluster } from "./local-cluster.ts";
 export {
   type Exit,
   type ProcessOptions,
   type Server,
   StartError,
   spawnServer,
-} from "./server-process.js";
+} from "./server-process.ts";
 export {
   type Environment,
   modeEnvironment,
@@ -23,4 +23,4 @@ export {
   numberedIds,
   peerList,
   type Topology,
-} from "./topology.js";
+} from "./topology.ts";

@@ -1,14 +1,14 @@
 import { mkdirSync, rmSync } from "node:fs";
 import path from "node:path";
-import { loopbackAddresses } from "./free-ports.js";
+import { loopbackAddresses } from "./free-ports.ts";
 import {
   type Exit,
   type ProcessOptions,
   type Server,
   type ServerProcess,
   spawnServer,
-} from "./server-process.js";
-import { type Environment, nodeEnvironment, type Topology } from "./topology.js";
+} from "./server-process.ts";
+import { type Environment, nodeEnvironment, type Topology } from "./topology.ts";
 
 export interface ClusterOptions {
   readonly topology: Topology;

@@ -2,7 +2,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { once } from "node:events";
 import { createInterface } from "node:readline";
 import type { Readable } from "node:stream";
-import type { Environment } from "./topology.js";
+import type { Environment } from "./topology.ts";
 
 export interface Exit {
   readonly code: number | null;

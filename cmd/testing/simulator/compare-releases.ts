@@ -1,8 +1,8 @@
-import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
-import { compareOutcomes, type Definition, Instance, versionOf } from "./instance.js";
-import { describeStep } from "./recording.js";
-import type { Failure, RunContext } from "./run-context.js";
-import type { Step } from "./step.js";
+import { OutcomeKind } from "../../../pkg/state-machine/request-cache.ts";
+import { compareOutcomes, type Definition, Instance, versionOf } from "./instance.ts";
+import { describeStep } from "./recording.ts";
+import type { Failure, RunContext } from "./run-context.ts";
+import type { Step } from "./step.ts";
 
 /**
  * Checks that the new release applies the commands of the previous version as the previous release

@@ -1,13 +1,13 @@
 import {
   type AnyDefinition,
   ApplicationState,
-} from "../../../pkg/state-machine/application-state.js";
-import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
-import { runAtOnce } from "../../../pkg/state-machine/capture/steps.js";
-import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
-import type { RunContext } from "./run-context.js";
-import { createSandbox, type Sandbox } from "./simulated-globals.js";
-import type { Step } from "./step.js";
+} from "../../../pkg/state-machine/application-state.ts";
+import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.ts";
+import { runAtOnce } from "../../../pkg/state-machine/capture/steps.ts";
+import type { Outcome } from "../../../pkg/state-machine/request-cache.ts";
+import type { RunContext } from "./run-context.ts";
+import { createSandbox, type Sandbox } from "./simulated-globals.ts";
+import type { Step } from "./step.ts";
 
 export type Definition = AnyDefinition<object>;
 

@@ -1,14 +1,14 @@
-import { isPromise } from "../../../pkg/base/built-ins.js";
-import { hashApplication } from "../../../pkg/state-machine/application-state.js";
-import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.js";
+import { isPromise } from "../../../pkg/base/built-ins.ts";
+import { hashApplication } from "../../../pkg/state-machine/application-state.ts";
+import { atVersion, FIRST_VERSION } from "../../../pkg/state-machine/at-version.ts";
 import type {
   CommandContext,
   StateMachineDefinition,
-} from "../../../pkg/state-machine/definition.js";
-import { type Definition, versionOf } from "./instance.js";
-import type { RunContext } from "./run-context.js";
-import type { Sandbox } from "./simulated-globals.js";
-import type { Step } from "./step.js";
+} from "../../../pkg/state-machine/definition.ts";
+import { type Definition, versionOf } from "./instance.ts";
+import type { RunContext } from "./run-context.ts";
+import type { Sandbox } from "./simulated-globals.ts";
+import type { Step } from "./step.ts";
 
 interface RecordedSnapshot {
   readonly snapshot: unknown;

@@ -1,11 +1,11 @@
-import { withChecks } from "../../../pkg/state-machine/definition.js";
-import type { Outcome } from "../../../pkg/state-machine/request-cache.js";
-import { CommandException } from "../../../pkg/state-machine/user-error.js";
-import { compareReleases } from "./compare-releases.js";
-import { compareOutcomes, Instance, versionOf } from "./instance.js";
-import { describeStep } from "./recording.js";
-import type { Failure, RunContext } from "./run-context.js";
-import type { Step } from "./step.js";
+import { withChecks } from "../../../pkg/state-machine/definition.ts";
+import type { Outcome } from "../../../pkg/state-machine/request-cache.ts";
+import { CommandException } from "../../../pkg/state-machine/user-error.ts";
+import { compareReleases } from "./compare-releases.ts";
+import { compareOutcomes, Instance, versionOf } from "./instance.ts";
+import { describeStep } from "./recording.ts";
+import type { Failure, RunContext } from "./run-context.ts";
+import type { Step } from "./step.ts";
 
 /**
  * Clock offset of the second state machine instance in a replay, which exposes commands that read

@@ -1,5 +1,5 @@
-import { type SeededRandom, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
-import type { SimulationFailureKind, SimulationOptions, SimulationReport } from "../simulation.js";
+import { type SeededRandom, seededRandom, VirtualTime } from "../../../pkg/simulation/index.ts";
+import type { SimulationFailureKind, SimulationOptions, SimulationReport } from "../simulation.ts";
 
 const WAIT_TIMEOUT_MS = 120_000;
 

@@ -1,15 +1,15 @@
-import { hashApplication } from "../../../pkg/state-machine/application-state.js";
-import { atVersion } from "../../../pkg/state-machine/at-version.js";
-import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
-import { OutcomeKind } from "../../../pkg/state-machine/request-cache.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { versionOf } from "./instance.js";
-import { Recording } from "./recording.js";
-import { type Reference, replay } from "./replay.js";
-import { type Failure, RunContext, type RunOptions, type Totals } from "./run-context.js";
-import { SimCluster } from "./sim-cluster.js";
-import type { Step } from "./step.js";
-import { Workload } from "./workload.js";
+import { hashApplication } from "../../../pkg/state-machine/application-state.ts";
+import { atVersion } from "../../../pkg/state-machine/at-version.ts";
+import { defineStateMachine } from "../../../pkg/state-machine/definition.ts";
+import { OutcomeKind } from "../../../pkg/state-machine/request-cache.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { versionOf } from "./instance.ts";
+import { Recording } from "./recording.ts";
+import { type Reference, replay } from "./replay.ts";
+import { type Failure, RunContext, type RunOptions, type Totals } from "./run-context.ts";
+import { SimCluster } from "./sim-cluster.ts";
+import type { Step } from "./step.ts";
+import { Workload } from "./workload.ts";
 
 /** The longest pause of a client during a rollout, which spreads the commands over it. */
 const ROLLOUT_PAUSE_MS = 1_000;

@@ -1,10 +1,10 @@
-import { SimNetwork } from "../../../pkg/simulation/index.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import type { Definition } from "./instance.js";
-import type { Recording } from "./recording.js";
-import type { RunContext } from "./run-context.js";
-import { SimHost } from "./sim-host.js";
+import { SimNetwork } from "../../../pkg/simulation/index.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import type { Definition } from "./instance.ts";
+import type { Recording } from "./recording.ts";
+import type { RunContext } from "./run-context.ts";
+import { SimHost } from "./sim-host.ts";
 
 /** The hosts of one run, and the faults that are injected into them. */
 export class SimCluster {

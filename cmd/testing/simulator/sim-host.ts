@@ -1,19 +1,19 @@
-import { type Config, loadConfig } from "../../../pkg/config/index.js";
-import type { Logger } from "../../../pkg/runtime/index.js";
+import { type Config, loadConfig } from "../../../pkg/config/index.ts";
+import type { Logger } from "../../../pkg/runtime/index.ts";
 import {
   type NodeTime,
   ProcessNetwork,
   type SeededRandom,
   SimDisk,
   type SimNetwork,
-} from "../../../pkg/simulation/index.js";
-import type { ApplicationNode } from "../../../pkg/state-machine/index.js";
-import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.js";
-import type { SimulationFailureKind } from "../simulation.js";
-import type { Definition } from "./instance.js";
-import type { Recording } from "./recording.js";
-import type { RunContext } from "./run-context.js";
-import { createSandbox } from "./simulated-globals.js";
+} from "../../../pkg/simulation/index.ts";
+import type { ApplicationNode } from "../../../pkg/state-machine/index.ts";
+import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.ts";
+import type { SimulationFailureKind } from "../simulation.ts";
+import type { Definition } from "./instance.ts";
+import type { Recording } from "./recording.ts";
+import type { RunContext } from "./run-context.ts";
+import { createSandbox } from "./simulated-globals.ts";
 
 /**
  * Log events that always indicate a bug, whatever faults were injected, each mapped to the kind of

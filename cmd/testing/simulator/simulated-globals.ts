@@ -1,4 +1,4 @@
-import type { Clock, Random } from "../../../pkg/runtime/index.js";
+import type { Clock, Random } from "../../../pkg/runtime/index.ts";
 
 export type Sandbox = <T>(run: () => T) => T;
 

@@ -1,9 +1,9 @@
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import { REJECTION_CODES } from "../../../pkg/state-machine/definition.js";
-import { versionOf } from "./instance.js";
-import type { RunContext } from "./run-context.js";
-import type { SimHost } from "./sim-host.js";
-import { createSandbox } from "./simulated-globals.js";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import { REJECTION_CODES } from "../../../pkg/state-machine/definition.ts";
+import { versionOf } from "./instance.ts";
+import type { RunContext } from "./run-context.ts";
+import type { SimHost } from "./sim-host.ts";
+import { createSandbox } from "./simulated-globals.ts";
 
 const CLIENTS = 3;
 const ATTEMPT_TIMEOUT_MS = 1_500;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { LogFields, Logger } from "../../runtime/index.js";
-import { type AuditEntry, AuditLog } from "./audit-log.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { LogFields, Logger } from "../../runtime/index.ts";
+import { type AuditEntry, AuditLog } from "./audit-log.ts";
 
 const WRONG = new ReplicationError("UNAUTHENTICATED", "wrong");
 const SIGN_IN: AuditEntry = {

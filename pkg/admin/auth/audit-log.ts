@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/errors.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Cancel, Logger, Timers } from "../../runtime/index.ts";
 
 const LIMITS = {
   windowMs: 60_000,

@@ -1,11 +1,11 @@
 import { createHash, createHmac, timingSafeEqual } from "node:crypto";
-import { type Awaitable, andThen, invariant } from "../../base/index.js";
-import { hasPlaceholder } from "../../config/placeholders.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { type Clock, type Logger, silentLogger } from "../../runtime/index.js";
-import { invalid } from "../invalid-field.js";
-import { ANONYMOUS, type AuditEntry, type AuditLog, type Origin } from "./audit-log.js";
-import { Grant } from "./grant.js";
+import { type Awaitable, andThen, invariant } from "../../base/index.ts";
+import { hasPlaceholder } from "../../config/placeholders.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { type Clock, type Logger, silentLogger } from "../../runtime/index.ts";
+import { invalid } from "../invalid-field.ts";
+import { ANONYMOUS, type AuditEntry, type AuditLog, type Origin } from "./audit-log.ts";
+import { Grant } from "./grant.ts";
 import {
   accessError,
   includesRole,
@@ -13,7 +13,7 @@ import {
   type Principal,
   ROLES,
   type Role,
-} from "./principal.js";
+} from "./principal.ts";
 import {
   provenKeys,
   recoverStoredKey,
@@ -21,10 +21,10 @@ import {
   type ScramKeys,
   type ScramSalts,
   serverSignature,
-} from "./scram.js";
-import { SignInThrottle } from "./sign-in-throttle.js";
-import { StoredUsers, type UserSource } from "./stored-users.js";
-import { UncheckedNames } from "./unchecked-names.js";
+} from "./scram.ts";
+import { SignInThrottle } from "./sign-in-throttle.ts";
+import { StoredUsers, type UserSource } from "./stored-users.ts";
+import { UncheckedNames } from "./unchecked-names.ts";
 
 /**
  * The credentials that a client presented, in any protocol. If the server is configured with a file

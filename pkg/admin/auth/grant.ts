@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/errors.js";
-import type { Cancel } from "../../runtime/index.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Cancel } from "../../runtime/index.ts";
 
 export type RevocationListener = (error: ReplicationError) => void;
 

@@ -1,7 +1,7 @@
-import type { Awaitable } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import { USER_ROLES, type UserRole } from "../../base/user-roles.js";
-import { ReplicationError } from "../../replication/index.js";
+import type { Awaitable } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import { USER_ROLES, type UserRole } from "../../base/user-roles.ts";
+import { ReplicationError } from "../../replication/index.ts";
 
 /**
  * An access role. In ascending order: `monitor`, `read`, `write`, `admin`; each includes the rights

@@ -1,7 +1,7 @@
 import { createHash, createHmac, pbkdf2, pbkdf2Sync, timingSafeEqual } from "node:crypto";
 import { promisify } from "node:util";
-import type { Random } from "../../runtime/index.js";
-import type { Principal } from "./principal.js";
+import type { Random } from "../../runtime/index.ts";
+import type { Principal } from "./principal.ts";
 
 const ITERATIONS = 4096;
 const SALT_BYTES = 16;

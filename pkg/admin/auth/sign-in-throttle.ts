@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/errors.js";
-import type { Clock, Logger } from "../../runtime/index.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Clock, Logger } from "../../runtime/index.ts";
 
 const LIMITS = {
   /** Distinct wrong secrets allowed per client address before it is rate limited. */

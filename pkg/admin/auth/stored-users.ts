@@ -1,7 +1,7 @@
-import type { Awaitable } from "../../base/index.js";
-import type { User } from "../../base/user-roles.js";
-import { Grant } from "./grant.js";
-import { highestRole, includesRole, type Principal } from "./principal.js";
+import type { Awaitable } from "../../base/index.ts";
+import type { User } from "../../base/user-roles.ts";
+import { Grant } from "./grant.ts";
+import { highestRole, includesRole, type Principal } from "./principal.ts";
 import {
   matchesPassword,
   parseVerifier,
@@ -11,8 +11,8 @@ import {
   ScramSalts,
   serverSignature,
   type Verifier,
-} from "./scram.js";
-import type { SignInThrottle } from "./sign-in-throttle.js";
+} from "./scram.ts";
+import type { SignInThrottle } from "./sign-in-throttle.ts";
 
 /** This node's copy of the replicated users. */
 export interface UserSource {

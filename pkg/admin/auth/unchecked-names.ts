@@ -1,4 +1,4 @@
-import { type Principal, USER_LIMITS } from "./principal.js";
+import { type Principal, USER_LIMITS } from "./principal.ts";
 
 const NAMES_MAX = 1_000;
 /** The key of tokens, and of the names beyond the limits. */

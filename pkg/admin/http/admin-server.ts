@@ -1,8 +1,8 @@
-import { createListener, type HttpServer, type ListenerDeps } from "./listener.js";
-import type { HttpApi } from "./route.js";
-import { addAdminRoutes } from "./routes/admin.js";
-import { addHealthRoutes } from "./routes/health.js";
-import { PROBLEM_SCHEMA } from "./schemas.js";
+import { createListener, type HttpServer, type ListenerDeps } from "./listener.ts";
+import type { HttpApi } from "./route.ts";
+import { addAdminRoutes } from "./routes/admin.ts";
+import { addHealthRoutes } from "./routes/health.ts";
+import { PROBLEM_SCHEMA } from "./schemas.ts";
 
 /** What a kind of state adds to the admin listener. */
 export interface AdminExtension extends Pick<HttpApi, "addRoutes" | "discovery"> {

@@ -1,8 +1,8 @@
 import type { IncomingMessage } from "node:http";
 import type { FastifyRequest } from "fastify";
-import type { AuditEntry, Origin } from "../auth/audit-log.js";
-import type { AdminContext } from "./context.js";
-import { principalOf } from "./principal.js";
+import type { AuditEntry, Origin } from "../auth/audit-log.ts";
+import type { AdminContext } from "./context.ts";
+import { principalOf } from "./principal.ts";
 
 export function originOf(context: AdminContext, request: IncomingMessage): Origin {
   return context.access.originOf(request);

@@ -2,14 +2,14 @@
 
 import type { IncomingMessage } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { Awaitable } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { reserveHeap } from "../listeners/heap-admission.js";
-import { jsonSize } from "../memory/json-size.js";
-import { MEMORY_LIMITS } from "../memory/limits.js";
-import { executionBytes, isLargeRequest, type RequestMemory } from "../memory/request-memory.js";
-import { Reservation } from "../memory/reservation.js";
-import type { AdminContext } from "./context.js";
+import type { Awaitable } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { reserveHeap } from "../listeners/heap-admission.ts";
+import { jsonSize } from "../memory/json-size.ts";
+import { MEMORY_LIMITS } from "../memory/limits.ts";
+import { executionBytes, isLargeRequest, type RequestMemory } from "../memory/request-memory.ts";
+import { Reservation } from "../memory/reservation.ts";
+import type { AdminContext } from "./context.ts";
 
 const RESERVATIONS = new WeakMap<FastifyRequest, Reservation>();
 /** The replies to the requests that may turn out to be large. Fastify gives a parser none. */

@@ -1,9 +1,9 @@
 import { setMaxListeners } from "node:events";
 import type { Socket } from "node:net";
 import type { FastifyRequest } from "fastify";
-import type { Authenticator } from "../auth/authentication.js";
-import type { Principal } from "../auth/principal.js";
-import { principalOf } from "./principal.js";
+import type { Authenticator } from "../auth/authentication.ts";
+import type { Principal } from "../auth/principal.ts";
+import { principalOf } from "./principal.ts";
 
 /** The abort reason of a request whose client has disconnected. */
 export class ClientDisconnected extends Error {

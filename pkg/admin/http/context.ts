@@ -1,11 +1,11 @@
-import type { Awaitable } from "../../base/index.js";
-import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { AdminService } from "../admin-api.js";
-import type { Authenticator } from "../auth/authentication.js";
-import type { Access } from "../listeners/access.js";
-import type { ConnectionSignals } from "./connection-signals.js";
-import type { HttpLimits } from "./limits.js";
-import type { PathTable } from "./path-table.js";
+import type { Awaitable } from "../../base/index.ts";
+import type { Logger, Random, Timers } from "../../runtime/index.ts";
+import type { AdminService } from "../admin-api.ts";
+import type { Authenticator } from "../auth/authentication.ts";
+import type { Access } from "../listeners/access.ts";
+import type { ConnectionSignals } from "./connection-signals.ts";
+import type { HttpLimits } from "./limits.ts";
+import type { PathTable } from "./path-table.ts";
 
 /** Dependencies shared by all route handlers. */
 export interface AdminContext {

@@ -1,5 +1,5 @@
 import type { FastifyReply } from "fastify";
-import type { OriginGuard } from "./origin-guard.js";
+import type { OriginGuard } from "./origin-guard.ts";
 
 const EXPOSED = "ETag, Location, Nornic-Bookmark, Nornic-Served-By, Retry-After";
 const PREFLIGHT_SECONDS = "600";

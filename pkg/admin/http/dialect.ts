@@ -1,5 +1,5 @@
 import type { FastifyRequest } from "fastify";
-import type { ReplicationError } from "../../replication/errors.js";
+import type { ReplicationError } from "../../replication/errors.ts";
 
 /** The conventions of a route that implements another product's API. */
 export interface Dialect {

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { ERROR_CODES, ReplicationError } from "../../replication/errors.js";
-import { PROBLEMS, toProblem } from "./problem.js";
+import { ERROR_CODES, ReplicationError } from "../../replication/errors.ts";
+import { PROBLEMS, toProblem } from "./problem.ts";
 
 it("docs/reference/errors.md lists exactly the codes there are, with status and outcome", () => {
   const page = readFileSync(new URL("../../../docs/reference/errors.md", import.meta.url), "utf8");

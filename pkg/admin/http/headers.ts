@@ -1,5 +1,5 @@
 import type { FastifyRequest } from "fastify";
-import { invalid } from "../invalid-field.js";
+import { invalid } from "../invalid-field.ts";
 
 /** @throws ReplicationError `INVALID` if the header is repeated */
 export function singleHeader(request: FastifyRequest, name: string): string | undefined {

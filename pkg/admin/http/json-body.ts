@@ -1,11 +1,11 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { promisify } from "node:util";
 import { brotliDecompress, gunzip, inflate } from "node:zlib";
-import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { invalid } from "../invalid-field.js";
-import type { HttpLimits } from "./limits.js";
-import { HttpError } from "./problem.js";
+import { type Awaitable, andThen, endOfJsonString, findRoundedInteger } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { invalid } from "../invalid-field.ts";
+import type { HttpLimits } from "./limits.ts";
+import { HttpError } from "./problem.ts";
 
 const QUOTE = 0x22;
 const UTF_8 = new TextDecoder("utf-8", { fatal: true });

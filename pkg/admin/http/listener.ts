@@ -1,29 +1,29 @@
 import type { IncomingMessage, RequestListener, Server, ServerResponse } from "node:http";
 import type { Socket } from "node:net";
 import fastify, { type FastifyInstance, type FastifyReply, type FastifyRequest } from "fastify";
-import { once } from "../../base/once.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Address, Timers } from "../../runtime/index.js";
-import { Access } from "../listeners/access.js";
-import type { ClientTls } from "../listeners/client-tls.js";
-import { HttpPort } from "../listeners/http-port.js";
-import { receiveBody } from "../listeners/receive-body.js";
-import { admitExecution } from "./body-memory.js";
-import { ConnectionSignals } from "./connection-signals.js";
-import { ConsoleFiles } from "./console-files.js";
-import type { AdminContext } from "./context.js";
-import { addCorsHeaders } from "./cors.js";
-import { dialectOf } from "./dialect.js";
-import { readJsonBody } from "./json-body.js";
-import { HTTP_LIMITS, type HttpLimits } from "./limits.js";
-import { isBrowserNavigation, type OriginPolicy } from "./origin-guard.js";
-import { PathTable } from "./path-table.js";
-import { declarePrincipal } from "./principal.js";
-import { sendJson, sendProblem } from "./response.js";
-import { meterResponses } from "./response-memory.js";
-import { type HttpApi, NO_SCHEMAS } from "./route.js";
-import { EventSockets } from "./routes/events.js";
-import { handleUnmatched } from "./unmatched.js";
+import { once } from "../../base/once.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Address, Timers } from "../../runtime/index.ts";
+import { Access } from "../listeners/access.ts";
+import type { ClientTls } from "../listeners/client-tls.ts";
+import { HttpPort } from "../listeners/http-port.ts";
+import { receiveBody } from "../listeners/receive-body.ts";
+import { admitExecution } from "./body-memory.ts";
+import { ConnectionSignals } from "./connection-signals.ts";
+import { ConsoleFiles } from "./console-files.ts";
+import type { AdminContext } from "./context.ts";
+import { addCorsHeaders } from "./cors.ts";
+import { dialectOf } from "./dialect.ts";
+import { readJsonBody } from "./json-body.ts";
+import { HTTP_LIMITS, type HttpLimits } from "./limits.ts";
+import { isBrowserNavigation, type OriginPolicy } from "./origin-guard.ts";
+import { PathTable } from "./path-table.ts";
+import { declarePrincipal } from "./principal.ts";
+import { sendJson, sendProblem } from "./response.ts";
+import { meterResponses } from "./response-memory.ts";
+import { type HttpApi, NO_SCHEMAS } from "./route.ts";
+import { EventSockets } from "./routes/events.ts";
+import { handleUnmatched } from "./unmatched.ts";
 
 export interface ListenerDeps
   extends OriginPolicy,
@@ -175,7 +175,7 @@ class FastifyHttpServer implements HttpServer {
     context.paths.add("GET", "/openapi.json");
     let description: Promise<unknown> | undefined;
     app.get("/openapi.json", async (_request, reply) => {
-      description ??= import("./openapi.js").then(({ describeApi }) => describeApi(context, api));
+      description ??= import("./openapi.ts").then(({ describeApi }) => describeApi(context, api));
       sendJson(reply, 200, await description);
       return reply;
     });

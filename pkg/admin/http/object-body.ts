@@ -1,5 +1,5 @@
 import type { FastifyRequest } from "fastify";
-import { invalid } from "../invalid-field.js";
+import { invalid } from "../invalid-field.ts";
 
 /** @returns the body as an object; `{}` if it is absent and `optional` is set */
 export function objectBody(

@@ -1,8 +1,8 @@
 import swagger from "@fastify/swagger";
 import fastify from "fastify";
-import type { AdminContext } from "./context.js";
-import { PathTable } from "./path-table.js";
-import { type HttpApi, NO_SCHEMAS } from "./route.js";
+import type { AdminContext } from "./context.ts";
+import { PathTable } from "./path-table.ts";
+import { type HttpApi, NO_SCHEMAS } from "./route.ts";
 
 /**
  * Builds the OpenAPI document from a second Fastify instance that never listens. Loading the

@@ -1,8 +1,8 @@
 import type { IncomingHttpHeaders } from "node:http";
 import { isIP } from "node:net";
-import { isLoopback } from "../../config/address.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Authenticator } from "../auth/authentication.js";
+import { isLoopback } from "../../config/address.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Authenticator } from "../auth/authentication.ts";
 
 export interface OriginPolicy {
   /** Origins whose pages are trusted, such as `https://app.example`; `*` for all. */

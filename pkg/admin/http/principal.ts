@@ -1,7 +1,7 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Authenticator } from "../auth/authentication.js";
-import type { Principal } from "../auth/principal.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Authenticator } from "../auth/authentication.ts";
+import type { Principal } from "../auth/principal.ts";
 
 type Context = { readonly authenticator: Authenticator };
 type AdmittedRequest = FastifyRequest & { principal: Principal | null };

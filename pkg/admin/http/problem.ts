@@ -3,8 +3,8 @@ import {
   type ErrorDetails,
   type Outcome,
   ReplicationError,
-} from "../../replication/errors.js";
-import { invalid } from "../invalid-field.js";
+} from "../../replication/errors.ts";
+import { invalid } from "../invalid-field.ts";
 
 /** The HTTP status and problem title of each error code. */
 export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: string }>> = {
@@ -34,15 +34,20 @@ export const PROBLEMS: Readonly<Record<ErrorCode, { status: number; title: strin
 
 /** An HTTP-level error whose status overrides the default status of its error code. */
 export class HttpError extends ReplicationError {
+  readonly status: 405 | 408 | 415 | 431;
+  /** The value of the `Allow` header. */
+  readonly allow: string | undefined;
+
   constructor(
-    readonly status: 405 | 408 | 415 | 431,
+    status: 405 | 408 | 415 | 431,
     code: ErrorCode,
     message: string,
     details: ErrorDetails = {},
-    /** The value of the `Allow` header. */
-    readonly allow?: string,
+    allow?: string,
   ) {
     super(code, message, details);
+    this.status = status;
+    this.allow = allow;
   }
 }
 

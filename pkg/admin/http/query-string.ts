@@ -1,6 +1,6 @@
 import { distance } from "fastest-levenshtein";
-import type { ReplicationError } from "../../replication/errors.js";
-import { invalid } from "../invalid-field.js";
+import type { ReplicationError } from "../../replication/errors.ts";
+import { invalid } from "../invalid-field.ts";
 
 /**
  * Matches consecutive percent-encoded bytes. A `%` without two hex digits is a literal character.

@@ -2,11 +2,11 @@
 
 import { Readable } from "node:stream";
 import type { FastifyInstance, FastifyReply } from "fastify";
-import type { Cancel } from "../../runtime/index.js";
-import { MEMORY_LIMITS } from "../memory/limits.js";
-import type { ClientHold, Download } from "../memory/output-memory.js";
-import { releaseBody } from "./body-memory.js";
-import type { AdminContext } from "./context.js";
+import type { Cancel } from "../../runtime/index.ts";
+import { MEMORY_LIMITS } from "../memory/limits.ts";
+import type { ClientHold, Download } from "../memory/output-memory.ts";
+import { releaseBody } from "./body-memory.ts";
+import type { AdminContext } from "./context.ts";
 
 const DOWNLOADS = new WeakMap<FastifyReply, ClientHold>();
 

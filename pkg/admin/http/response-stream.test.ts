@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, connect } from "node:net";
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { ResponseStream } from "./response-stream.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { ResponseStream } from "./response-stream.ts";
 
 it("disconnects a client that stalls for streamStallMs, and buffers little for it", async () => {
   const server = createServer().listen(0, "127.0.0.1");

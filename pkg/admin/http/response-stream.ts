@@ -1,10 +1,10 @@
 import type { OutgoingHttpHeaders, ServerResponse } from "node:http";
 import type { FastifyReply } from "fastify";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import { MEMORY_LIMITS } from "../memory/limits.js";
-import type { ClientHold } from "../memory/output-memory.js";
-import type { AdminContext } from "./context.js";
-import { downloadMemoryOf } from "./response-memory.js";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import { MEMORY_LIMITS } from "../memory/limits.ts";
+import type { ClientHold } from "../memory/output-memory.ts";
+import type { AdminContext } from "./context.ts";
+import { downloadMemoryOf } from "./response-memory.ts";
 
 /**
  * A streaming response with backpressure. `write` waits for the socket to drain, and a client that

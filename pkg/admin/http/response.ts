@@ -1,11 +1,11 @@
 import type { Duplex } from "node:stream";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { isError } from "../../base/built-ins.js";
-import { InvariantViolation, withCanonicalIntegers } from "../../base/index.js";
-import { ClientDisconnected } from "./connection-signals.js";
-import type { AdminContext } from "./context.js";
-import { dialectOf } from "./dialect.js";
-import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./problem.js";
+import { isError } from "../../base/built-ins.ts";
+import { InvariantViolation, withCanonicalIntegers } from "../../base/index.ts";
+import { ClientDisconnected } from "./connection-signals.ts";
+import type { AdminContext } from "./context.ts";
+import { dialectOf } from "./dialect.ts";
+import { HttpError, retryAfterSeconds, toProblem, toReplicationError } from "./problem.ts";
 
 const JSON_TYPE = "application/json; charset=utf-8";
 

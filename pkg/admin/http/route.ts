@@ -6,21 +6,21 @@ import type {
   FastifyServerOptions,
   onSendHookHandler,
 } from "fastify";
-import { type Awaitable, andThen } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { includesRole, type Principal, type Role } from "../auth/principal.js";
-import { peerOf } from "../listeners/peer.js";
-import type { Download } from "../memory/output-memory.js";
-import { redactJson } from "../monitoring/redaction.js";
-import { originOf } from "./audit.js";
-import { admitBody } from "./body-memory.js";
-import type { AdminContext } from "./context.js";
-import { type Dialect, setDialect } from "./dialect.js";
-import { orRevocation, principalOf, setPrincipal, throwIfRevoked } from "./principal.js";
-import { checkEncoding, checkQuery, type Query } from "./query-string.js";
-import { sendProblem } from "./response.js";
-import { withDownloadMemory } from "./response-memory.js";
-import { PROBLEM_REF, type Schema } from "./schemas.js";
+import { type Awaitable, andThen } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { includesRole, type Principal, type Role } from "../auth/principal.ts";
+import { peerOf } from "../listeners/peer.ts";
+import type { Download } from "../memory/output-memory.ts";
+import { redactJson } from "../monitoring/redaction.ts";
+import { originOf } from "./audit.ts";
+import { admitBody } from "./body-memory.ts";
+import type { AdminContext } from "./context.ts";
+import { type Dialect, setDialect } from "./dialect.ts";
+import { orRevocation, principalOf, setPrincipal, throwIfRevoked } from "./principal.ts";
+import { checkEncoding, checkQuery, type Query } from "./query-string.ts";
+import { sendProblem } from "./response.ts";
+import { withDownloadMemory } from "./response-memory.ts";
+import { PROBLEM_REF, type Schema } from "./schemas.ts";
 
 export interface RouteCall {
   readonly request: FastifyRequest;

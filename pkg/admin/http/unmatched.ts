@@ -1,10 +1,10 @@
 import type { FastifyReply, FastifyRequest } from "fastify";
-import { ReplicationError } from "../../replication/errors.js";
-import type { AdminContext } from "./context.js";
-import { addPreflightHeaders } from "./cors.js";
-import type { PathTable } from "./path-table.js";
-import { HttpError } from "./problem.js";
-import { sendProblem } from "./response.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { AdminContext } from "./context.ts";
+import { addPreflightHeaders } from "./cors.ts";
+import type { PathTable } from "./path-table.ts";
+import { HttpError } from "./problem.ts";
+import { sendProblem } from "./response.ts";
 
 /** Neo4j's transactional HTTP API, and its predecessors. */
 const EARLIER_NEO4J_API = /^\/db\/[^/]+\/(tx|transaction|cypher)(\/|$)/;

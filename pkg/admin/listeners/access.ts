@@ -1,18 +1,18 @@
 import type { IncomingMessage } from "node:http";
-import type { Awaitable } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Address, Clock, Logger, Timers } from "../../runtime/index.js";
-import { AuditLog, type Origin } from "../auth/audit-log.js";
+import type { Awaitable } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Address, Clock, Logger, Timers } from "../../runtime/index.ts";
+import { AuditLog, type Origin } from "../auth/audit-log.ts";
 import {
   type AuthenticationPolicy,
   Authenticator,
   type Credentials,
-} from "../auth/authentication.js";
-import type { Grant } from "../auth/grant.js";
-import type { Principal } from "../auth/principal.js";
-import { type ClientAddressOf, clientAddresses } from "../http/client-address.js";
-import { OriginGuard, type OriginPolicy } from "../http/origin-guard.js";
-import { peerOf } from "./peer.js";
+} from "../auth/authentication.ts";
+import type { Grant } from "../auth/grant.ts";
+import type { Principal } from "../auth/principal.ts";
+import { type ClientAddressOf, clientAddresses } from "../http/client-address.ts";
+import { OriginGuard, type OriginPolicy } from "../http/origin-guard.ts";
+import { peerOf } from "./peer.ts";
 
 const NO_CREDENTIALS: Credentials = { kind: "none" };
 

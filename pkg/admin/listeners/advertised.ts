@@ -1,5 +1,5 @@
-import { formatHostPort, isWildcard } from "../../config/address.js";
-import type { Config, EndpointConfig } from "../../config/index.js";
+import { formatHostPort, isWildcard } from "../../config/address.ts";
+import type { Config, EndpointConfig } from "../../config/index.ts";
 
 /** The URL of a listener, with the endpoint's advertised address if it has one. */
 export function publicUrl(

@@ -3,19 +3,19 @@ import {
   EXPOSED,
   exposureRemedy,
   type Protection,
-} from "../../config/exposure.js";
-import type { Config } from "../../config/index.js";
-import { readText } from "../../config/read-text.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { systemRandom } from "../../runtime/node/random.js";
+} from "../../config/exposure.ts";
+import type { Config } from "../../config/index.ts";
+import { readText } from "../../config/read-text.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
 import {
   type AuthenticationPolicy,
   type Authenticator,
   parsePasswordPolicy,
   parseTokens,
   retainTokens,
-} from "../auth/authentication.js";
-import { ScramSalts } from "../auth/scram.js";
+} from "../auth/authentication.ts";
+import { ScramSalts } from "../auth/scram.ts";
 
 const SALT_KEY_BYTES = 32;
 const TOKENS_FILE = "NORNICDB_AUTH_TOKENS_FILE";

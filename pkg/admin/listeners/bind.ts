@@ -1,6 +1,6 @@
 import { once } from "node:events";
 import type { AddressInfo, Server } from "node:net";
-import type { Address } from "../../runtime/index.js";
+import type { Address } from "../../runtime/index.ts";
 
 /**
  * Binds exclusively: the workers of `node:cluster` would otherwise share the port, and different

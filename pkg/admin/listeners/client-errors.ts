@@ -2,9 +2,9 @@
 
 import { type ServerResponse, STATUS_CODES } from "node:http";
 import type { Socket } from "node:net";
-import { ReplicationError } from "../../replication/errors.js";
-import { HttpError, toProblem } from "../http/problem.js";
-import { invalid } from "../invalid-field.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { HttpError, toProblem } from "../http/problem.ts";
+import { invalid } from "../invalid-field.ts";
 
 /** The error code for a plaintext HTTP request on a TLS port. */
 export const NOT_ENCRYPTED = "ERR_SSL_HTTP_REQUEST";

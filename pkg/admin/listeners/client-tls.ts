@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { createSecureContext } from "node:tls";
-import type { Config } from "../../config/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { expiryOf, servesPurpose, toCertificates } from "../../runtime/node/certificates.js";
-import { systemClock } from "../../runtime/node/index.js";
+import type { Config } from "../../config/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { expiryOf, servesPurpose, toCertificates } from "../../runtime/node/certificates.ts";
+import { systemClock } from "../../runtime/node/index.ts";
 
 /** PEM-encoded TLS material. With `ca`, clients must present a certificate signed by it. */
 export interface ClientTls {

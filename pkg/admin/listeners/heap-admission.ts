@@ -1,10 +1,10 @@
 /** Admits a listener's requests by the heap limit, which applies also without a memory budget. */
 
-import { type ByteBudget, byteBudget, type MemoryPlan } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
-import type { Release } from "../memory/budget-queue.js";
-import { mib, type RequestSize, structureBytes } from "../memory/request-memory.js";
+import { type ByteBudget, byteBudget, type MemoryPlan } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.ts";
+import type { Release } from "../memory/budget-queue.ts";
+import { mib, type RequestSize, structureBytes } from "../memory/request-memory.ts";
 
 /** @throws ReplicationError `TOO_LARGE` if values of this size would exhaust a query worker's heap */
 export function checkWorkerHeap(bytes: number, plan: MemoryPlan | undefined): void {

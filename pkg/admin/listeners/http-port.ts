@@ -1,13 +1,13 @@
 import { createServer, type RequestListener, type Server, type ServerOptions } from "node:http";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:https";
 import type { Socket } from "node:net";
-import type { Address, Cancel, Logger, Timers } from "../../runtime/index.js";
-import type { HttpLimits } from "../http/limits.js";
-import { OpenSockets } from "../http/open-sockets.js";
-import { bind } from "./bind.js";
-import { type EncodeError, handleClientError, NOT_ENCRYPTED } from "./client-errors.js";
-import { type ClientTls, tlsOptions } from "./client-tls.js";
-import { PipeliningLimit } from "./pipelining.js";
+import type { Address, Cancel, Logger, Timers } from "../../runtime/index.ts";
+import type { HttpLimits } from "../http/limits.ts";
+import { OpenSockets } from "../http/open-sockets.ts";
+import { bind } from "./bind.ts";
+import { type EncodeError, handleClientError, NOT_ENCRYPTED } from "./client-errors.ts";
+import { type ClientTls, tlsOptions } from "./client-tls.ts";
+import { PipeliningLimit } from "./pipelining.ts";
 
 const DRAIN_STEP_MS = 20;
 

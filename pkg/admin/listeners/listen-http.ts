@@ -1,13 +1,13 @@
-import { formatHostPort } from "../../config/address.js";
-import type { Config } from "../../config/index.js";
-import { explainAddressError } from "../../replication/listen-error.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import type { FrontEndAddresses } from "../front-end-addresses.js";
-import type { AdminExtension } from "../http/admin-server.js";
-import type { HttpServer, ListenerDeps } from "../http/listener.js";
-import { advertised } from "./advertised.js";
-import { originPolicyOf } from "./origin-policy.js";
+import { formatHostPort } from "../../config/address.ts";
+import type { Config } from "../../config/index.ts";
+import { explainAddressError } from "../../replication/listen-error.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import type { FrontEndAddresses } from "../front-end-addresses.ts";
+import type { AdminExtension } from "../http/admin-server.ts";
+import type { HttpServer, ListenerDeps } from "../http/listener.ts";
+import { advertised } from "./advertised.ts";
+import { originPolicyOf } from "./origin-policy.ts";
 
 export interface HttpListener extends Pick<HttpServer, "reloadTls" | "close"> {
   readonly url: string;
@@ -55,7 +55,7 @@ export async function listenAdmin(
   extension?: AdminExtension,
 ): Promise<HttpListener | null> {
   const listener = await listenHttp(config, "admin", deps, async (common) =>
-    (await import("../http/admin-server.js")).createAdminServer(common, extension),
+    (await import("../http/admin-server.ts")).createAdminServer(common, extension),
   );
   if (listener !== null)
     deps.logger.log("info", "admin_listening", "The admin listener is open", { url: listener.url });

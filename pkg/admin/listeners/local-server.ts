@@ -1,8 +1,8 @@
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { Authenticator } from "../auth/authentication.js";
-import { type AdminExtension, createAdminServer } from "../http/admin-server.js";
-import type { HttpServer, ListenerDeps } from "../http/listener.js";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { Authenticator } from "../auth/authentication.ts";
+import { type AdminExtension, createAdminServer } from "../http/admin-server.ts";
+import type { HttpServer, ListenerDeps } from "../http/listener.ts";
 
 type LocalServerDeps = Required<
   Pick<ListenerDeps, "service" | "logger" | "metricsText" | "httpOf">

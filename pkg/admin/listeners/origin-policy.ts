@@ -1,5 +1,5 @@
-import type { Config } from "../../config/index.js";
-import type { OriginPolicy } from "../http/origin-guard.js";
+import type { Config } from "../../config/index.ts";
+import type { OriginPolicy } from "../http/origin-guard.ts";
 
 /** Shared by HTTP, Bolt over WebSocket and the witness. */
 export function originPolicyOf({ http, admin, bolt, cluster }: Config): OriginPolicy {

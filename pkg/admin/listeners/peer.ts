@@ -1,10 +1,10 @@
 import type { Socket } from "node:net";
-import type { Awaitable } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { isLoopback } from "../../config/address.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { peerUser } from "../../runtime/node/socket-owner.js";
-import type { Peer } from "../auth/principal.js";
+import type { Awaitable } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { isLoopback } from "../../config/address.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { peerUser } from "../../runtime/node/socket-owner.ts";
+import type { Peer } from "../auth/principal.ts";
 
 const verdicts = new WeakMap<Socket, Awaitable<boolean>>();
 

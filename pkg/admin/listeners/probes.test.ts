@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { problem } from "../../replication/catalogue.js";
+import { problem } from "../../replication/catalogue.ts";
 import {
   type ApplicationStatus,
   applicationOf,
   reportApplication,
-} from "../../replication/client/application-status.js";
-import { stateProblemsOf } from "../../replication/client/state-problems.js";
-import { withProblems } from "../../replication/health/verdict.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import { runChecks } from "../monitoring/health-checks.js";
-import { probe } from "./probes.js";
+} from "../../replication/client/application-status.ts";
+import { stateProblemsOf } from "../../replication/client/state-problems.ts";
+import { withProblems } from "../../replication/health/verdict.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import { runChecks } from "../monitoring/health-checks.ts";
+import { probe } from "./probes.ts";
 
 const READY = { state: "ready", isLeader: true, leaderId: "n1", lagMs: 0, problems: [] };
 

@@ -1,19 +1,19 @@
 /** The probes for orchestrators and load balancers, which every HTTP listener answers alike. */
 
 import { parse } from "node:querystring";
-import type { Awaitable } from "../../base/index.js";
-import type { ApplicationStatus } from "../../replication/client/application-status.js";
-import { pathDefectIn } from "../../replication/client/state-problems.js";
-import { failureOf } from "../../replication/health/verdict.js";
-import type { Health } from "../../replication/index.js";
-import { booleanParam, integerParam, type Query } from "../http/query-string.js";
+import type { Awaitable } from "../../base/index.ts";
+import type { ApplicationStatus } from "../../replication/client/application-status.ts";
+import { pathDefectIn } from "../../replication/client/state-problems.ts";
+import { failureOf } from "../../replication/health/verdict.ts";
+import type { Health } from "../../replication/index.ts";
+import { booleanParam, integerParam, type Query } from "../http/query-string.ts";
 import {
   CHECK_NAMES,
   type CheckName,
   type CheckResult,
   toCheckName,
-} from "../monitoring/health-checks.js";
-import { redactText } from "../monitoring/redaction.js";
+} from "../monitoring/health-checks.ts";
+import { redactText } from "../monitoring/redaction.ts";
 
 export interface ProbedNode {
   checks(names: readonly CheckName[]): Promise<readonly CheckResult[]>;

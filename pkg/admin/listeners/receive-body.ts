@@ -1,6 +1,6 @@
 import type { IncomingMessage } from "node:http";
-import { ByteCollector } from "../../base/byte-collector.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { ByteCollector } from "../../base/byte-collector.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 
 /**
  * Reads the body of a request, and calls either `onBody` or `onError` once. The rest of a refused

@@ -1,5 +1,5 @@
-import type { ByteBudget } from "../../base/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { ByteBudget } from "../../base/index.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
 
 /** Returns reserved memory. Idempotent. */
 export type Release = () => void;

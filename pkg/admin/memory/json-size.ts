@@ -1,5 +1,5 @@
-import { closingQuote } from "../../base/bytes.js";
-import type { RequestSize } from "./request-memory.js";
+import { closingQuote } from "../../base/bytes.ts";
+import type { RequestSize } from "./request-memory.ts";
 
 const QUOTE = 0x22;
 const COMMA = 0x2c;

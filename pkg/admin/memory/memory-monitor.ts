@@ -1,5 +1,5 @@
-import { ROOM_UP_TO } from "../../base/memory-plan.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
+import { ROOM_UP_TO } from "../../base/memory-plan.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
 
 const INTERVAL_MS = 100;
 /** Garbage is collected above this share of the budget. */

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { planMemory } from "../../base/memory-plan.js";
-import { checkChars } from "../../storage/graph/queries.js";
-import { MEMORY_LIMITS } from "./limits.js";
-import { type ClientHold, OutputMemory } from "./output-memory.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { planMemory } from "../../base/memory-plan.ts";
+import { checkChars } from "../../storage/graph/queries.ts";
+import { MEMORY_LIMITS } from "./limits.ts";
+import { type ClientHold, OutputMemory } from "./output-memory.ts";
 
 const MIB = 1024 * 1024;
 

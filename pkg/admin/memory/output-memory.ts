@@ -1,8 +1,8 @@
-import { byteBudget, conditionalBudget, type MemoryPlan } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import { BudgetQueue, type Release } from "./budget-queue.js";
-import { MEMORY_LIMITS } from "./limits.js";
+import { byteBudget, conditionalBudget, type MemoryPlan } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import { BudgetQueue, type Release } from "./budget-queue.ts";
+import { MEMORY_LIMITS } from "./limits.ts";
 
 const MIB = 1024 * 1024;
 /** The largest entity. A page is smaller, unless it consists of that entity. */

@@ -3,20 +3,20 @@ import {
   type MemoryPlan,
   planMemory,
   ROOM_UP_TO,
-} from "../../base/memory-plan.js";
-import type { Logger, RuntimeDeps } from "../../runtime/index.js";
+} from "../../base/memory-plan.ts";
+import type { Logger, RuntimeDeps } from "../../runtime/index.ts";
 import {
   collectAllThreads,
   collectIfTight,
   collectOnRequest,
-} from "../../runtime/node/garbage-collection.js";
+} from "../../runtime/node/garbage-collection.ts";
 import {
   anonymousBytes,
   containerLimitBytes,
   processMemoryPlan,
-} from "../../runtime/node/process-memory.js";
-import { trimAllocator } from "../../runtime/node/trim-allocator.js";
-import { MemoryMonitor } from "./memory-monitor.js";
+} from "../../runtime/node/process-memory.ts";
+import { trimAllocator } from "../../runtime/node/trim-allocator.ts";
+import { MemoryMonitor } from "./memory-monitor.ts";
 
 /**
  * @param ownsProcess - false in an application, which may need most of the container for itself

@@ -3,12 +3,12 @@ import {
   byteBudget,
   conditionalBudget,
   type MemoryPlan,
-} from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Timers } from "../../runtime/index.js";
-import { BudgetQueue } from "./budget-queue.js";
-import { MEMORY_LIMITS } from "./limits.js";
-import { OutputMemory } from "./output-memory.js";
+} from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { BudgetQueue } from "./budget-queue.ts";
+import { MEMORY_LIMITS } from "./limits.ts";
+import { OutputMemory } from "./output-memory.ts";
 
 /** The copies of a large value on its way through the threads, the log and SQLite. */
 const COPIES = 11;

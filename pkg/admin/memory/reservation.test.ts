@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { byteBudget } from "../../base/index.js";
-import { planMemory } from "../../base/memory-plan.js";
-import { RequestMemory } from "./request-memory.js";
-import { Reservation } from "./reservation.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { byteBudget } from "../../base/index.ts";
+import { planMemory } from "../../base/memory-plan.ts";
+import { RequestMemory } from "./request-memory.ts";
+import { Reservation } from "./reservation.ts";
 
 const MIB = 1024 * 1024;
 

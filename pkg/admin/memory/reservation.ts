@@ -1,7 +1,7 @@
-import type { Cancel } from "../../runtime/index.js";
-import type { BudgetQueue, Release } from "./budget-queue.js";
-import { MEMORY_LIMITS } from "./limits.js";
-import type { RequestMemory, TransferQueues } from "./request-memory.js";
+import type { Cancel } from "../../runtime/index.ts";
+import type { BudgetQueue, Release } from "./budget-queue.ts";
+import { MEMORY_LIMITS } from "./limits.ts";
+import type { RequestMemory, TransferQueues } from "./request-memory.ts";
 
 /** The measured peak of a request exceeds its live data by the garbage that no thread has collected. */
 const WITH_GARBAGE = 1.4;

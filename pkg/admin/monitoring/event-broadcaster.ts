@@ -1,8 +1,8 @@
-import type { ReplicatorClient } from "../../replication/client/replicator-client.js";
-import { ReplicationError, type Replicator } from "../../replication/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { ServiceEvent } from "../admin-api.js";
-import type { ServiceLimits } from "../limits.js";
+import type { ReplicatorClient } from "../../replication/client/replicator-client.ts";
+import { ReplicationError, type Replicator } from "../../replication/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import type { ServiceEvent } from "../admin-api.ts";
+import type { ServiceLimits } from "../limits.ts";
 
 export interface EventSources {
   readonly replicator: Replicator & Pick<ReplicatorClient, "onConflict">;

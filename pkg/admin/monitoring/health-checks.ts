@@ -1,11 +1,11 @@
-import type { Awaitable } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { CHECK_NAMES, type CheckName, problem, problemIf } from "../../replication/catalogue.js";
-import { failureOf } from "../../replication/health/verdict.js";
-import type { Health, Replicator } from "../../replication/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { HealthProblem, ProblemCode } from "../../replication/problem.js";
-import type { Timers } from "../../runtime/index.js";
+import type { Awaitable } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { CHECK_NAMES, type CheckName, problem, problemIf } from "../../replication/catalogue.ts";
+import { failureOf } from "../../replication/health/verdict.ts";
+import type { Health, Replicator } from "../../replication/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { HealthProblem, ProblemCode } from "../../replication/problem.ts";
+import type { Timers } from "../../runtime/index.ts";
 
 export { CHECK_NAMES, type CheckName };
 

@@ -1,4 +1,4 @@
-import type { Replicator, ReplicatorEvent } from "../../replication/index.js";
+import type { Replicator, ReplicatorEvent } from "../../replication/index.ts";
 
 /** An event of this node, numbered from 1 since startup. */
 export interface HistoryEntry {

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../base/index.js";
-import type { Replicator } from "../../replication/index.js";
-import type { Metrics } from "../../runtime/index.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Replicator } from "../../replication/index.ts";
+import type { Metrics } from "../../runtime/index.ts";
 
 /**
  * Counts the leader changes that this node observes, including the first election and the

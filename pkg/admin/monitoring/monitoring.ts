@@ -1,9 +1,9 @@
-import type { Config } from "../../config/index.js";
-import type { ReplicatorClient } from "../../replication/index.js";
-import { type EventLoopDelay, eventLoopDelay } from "../../runtime/node/event-loop-delay.js";
-import { type MetricsJson, mergeMetrics, prometheusMetrics } from "../../runtime/node/metrics.js";
-import { SERVICE_LIMITS } from "../limits.js";
-import { ProcessGauges } from "./process-gauges.js";
+import type { Config } from "../../config/index.ts";
+import type { ReplicatorClient } from "../../replication/index.ts";
+import { type EventLoopDelay, eventLoopDelay } from "../../runtime/node/event-loop-delay.ts";
+import { type MetricsJson, mergeMetrics, prometheusMetrics } from "../../runtime/node/metrics.ts";
+import { SERVICE_LIMITS } from "../limits.ts";
+import { ProcessGauges } from "./process-gauges.ts";
 
 const LOOP_DELAY = "nornicdb_event_loop_delay_seconds";
 

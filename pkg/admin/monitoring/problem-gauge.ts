@@ -1,5 +1,5 @@
-import type { HealthProblem } from "../../replication/problem.js";
-import type { Gauge, Metrics } from "../../runtime/index.js";
+import type { HealthProblem } from "../../replication/problem.ts";
+import type { Gauge, Metrics } from "../../runtime/index.ts";
 
 /** Counts the problems of a node or a witness. A problem that has ended has no sample. */
 export class ProblemGauge {

@@ -1,11 +1,11 @@
 import type { X509Certificate } from "node:crypto";
 import { readFileSync } from "node:fs";
-import { VERSION } from "../../base/version.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import type { Gauge, Metrics } from "../../runtime/index.js";
-import { expiryOf, issuersOf, toCertificates } from "../../runtime/node/certificates.js";
-import { freeBytes, volumeBytes } from "../../runtime/node/volume.js";
+import { VERSION } from "../../base/version.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import type { Gauge, Metrics } from "../../runtime/index.ts";
+import { expiryOf, issuersOf, toCertificates } from "../../runtime/node/certificates.ts";
+import { freeBytes, volumeBytes } from "../../runtime/node/volume.ts";
 
 /** The identity, disk space and certificate expiry of a node or a witness. */
 export class ProcessGauges {

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { damageText, nameOfKey } from "../../replication/ports/content.js";
-import { contractError, userCodeError } from "../../state-machine/user-error.js";
-import { corruptionError } from "../../storage/integrity/corruption.js";
-import { redactJson, redactText } from "./redaction.js";
+import { damageText, nameOfKey } from "../../replication/ports/content.ts";
+import { contractError, userCodeError } from "../../state-machine/user-error.ts";
+import { corruptionError } from "../../storage/integrity/corruption.ts";
+import { redactJson, redactText } from "./redaction.ts";
 
 const DATA = 'Elm: "Elm"\n\\ Elm';
 const damage = {

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { Health, PeerHealth } from "../../replication/index.js";
-import type { Metrics } from "../../runtime/index.js";
-import { ReplicationGauges } from "./replication-gauges.js";
+import type { Health, PeerHealth } from "../../replication/index.ts";
+import type { Metrics } from "../../runtime/index.ts";
+import { ReplicationGauges } from "./replication-gauges.ts";
 
 it("a raft node publishes each member's lag in bytes only while it leads", () => {
   const shown = new Map<string | undefined, number>();

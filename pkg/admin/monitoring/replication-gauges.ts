@@ -1,8 +1,8 @@
-import type { ApplicationStatus } from "../../replication/client/application-status.js";
-import type { BackupHealth, Health } from "../../replication/index.js";
-import type { Gauge, Metrics } from "../../runtime/index.js";
-import type { CheckResult, Examination } from "./health-checks.js";
-import { ProblemGauge } from "./problem-gauge.js";
+import type { ApplicationStatus } from "../../replication/client/application-status.ts";
+import type { BackupHealth, Health } from "../../replication/index.ts";
+import type { Gauge, Metrics } from "../../runtime/index.ts";
+import type { CheckResult, Examination } from "./health-checks.ts";
+import { ProblemGauge } from "./problem-gauge.ts";
 
 /** Gauges that are set from a health report. Counters are incremented where their events occur. */
 export class ReplicationGauges {

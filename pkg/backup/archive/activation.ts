@@ -1,4 +1,4 @@
-import type { WritePermit } from "./source.js";
+import type { WritePermit } from "./source.ts";
 
 const describe = (cause: string): string =>
   `this node accepts no writes, because it does not own its backup: ${cause}`;

@@ -1,6 +1,6 @@
-import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { OwnershipDeps } from "../ownership/ownership.js";
-import type { RetentionPolicy } from "./retention.js";
+import type { Logger, Random, Timers } from "../../runtime/index.ts";
+import type { OwnershipDeps } from "../ownership/ownership.ts";
+import type { RetentionPolicy } from "./retention.ts";
 
 export interface ArchiveSchedule extends RetentionPolicy {
   /** Interval between rounds, each of which archives the entries applied since the last one. */

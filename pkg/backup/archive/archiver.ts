@@ -1,22 +1,22 @@
-import { delay } from "../../runtime/index.js";
-import { describeFailure } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { WHOLE_TIMELINE } from "../ownership/core/state.js";
-import { Handover } from "../ownership/handover.js";
-import { NotOwner, Ownership, type Standing } from "../ownership/ownership.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
-import { FormerTimeline } from "./former-timeline.js";
-import { LeftBehindReport } from "./left-behind-report.js";
-import { createTimeline, type NewTimeline } from "./new-timeline.js";
-import { Observer } from "./observer.js";
-import { OpenTimeline } from "./open-timeline.js";
-import { TimelineReservation } from "./reservation.js";
-import { Rounds } from "./rounds.js";
-import { SnapshotSource } from "./snapshot-source.js";
-import type { SourceStatus, WritePermit } from "./source.js";
-import { StoreRehearsal } from "./store-rehearsal.js";
-import { TimelineBroken } from "./timeline-writer.js";
-import { permitOf, type RoundFailure } from "./write-permit.js";
+import { delay } from "../../runtime/index.ts";
+import { describeFailure } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { WHOLE_TIMELINE } from "../ownership/core/state.ts";
+import { Handover } from "../ownership/handover.ts";
+import { NotOwner, Ownership, type Standing } from "../ownership/ownership.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
+import { FormerTimeline } from "./former-timeline.ts";
+import { LeftBehindReport } from "./left-behind-report.ts";
+import { createTimeline, type NewTimeline } from "./new-timeline.ts";
+import { Observer } from "./observer.ts";
+import { OpenTimeline } from "./open-timeline.ts";
+import { TimelineReservation } from "./reservation.ts";
+import { Rounds } from "./rounds.ts";
+import { SnapshotSource } from "./snapshot-source.ts";
+import type { SourceStatus, WritePermit } from "./source.ts";
+import { StoreRehearsal } from "./store-rehearsal.ts";
+import { TimelineBroken } from "./timeline-writer.ts";
+import { permitOf, type RoundFailure } from "./write-permit.ts";
 
 type Phase =
   /** Another node is responsible for the backup. */

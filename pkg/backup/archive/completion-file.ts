@@ -1,5 +1,5 @@
-import { readFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
+import { readFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
 
 const COMPLETION_FILE = "backup-complete.json";
 

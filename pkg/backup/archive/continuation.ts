@@ -1,16 +1,16 @@
-import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
+import { compareHistories, type History as LogHistory } from "../../replication/history/index.ts";
 import {
   type Catalog,
   type History,
   type PointObject,
   type Segment,
   segmentsBetween,
-} from "../catalog.js";
-import { commandOf, unpackEntries } from "../entry-codec.js";
-import { unlessUnreadable } from "../errors.js";
-import type { Point } from "../names.js";
-import type { Repository } from "../repository.js";
-import type { ArchiveSource } from "./source.js";
+} from "../catalog.ts";
+import { commandOf, unpackEntries } from "../entry-codec.ts";
+import { unlessUnreadable } from "../errors.ts";
+import type { Point } from "../names.ts";
+import type { Repository } from "../repository.ts";
+import type { ArchiveSource } from "./source.ts";
 
 /** The place in the backup from which a new leader's log continues. */
 export interface Continuation {

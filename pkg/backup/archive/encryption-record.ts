@@ -1,5 +1,5 @@
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
 
 const RECORD_FILE = "backup-encrypted.json";
 

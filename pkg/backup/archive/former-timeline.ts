@@ -1,10 +1,10 @@
-import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
-import { type Catalog, historyOf } from "../catalog.js";
-import { unlessUnreadable } from "../errors.js";
-import { handoverName } from "../names.js";
-import { HANDOVER_RULES } from "../ownership/core/rules.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
-import { TimelineWriter } from "./timeline-writer.js";
+import { compareHistories, type History as LogHistory } from "../../replication/history/index.ts";
+import { type Catalog, historyOf } from "../catalog.ts";
+import { unlessUnreadable } from "../errors.ts";
+import { handoverName } from "../names.ts";
+import { HANDOVER_RULES } from "../ownership/core/rules.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
+import { TimelineWriter } from "./timeline-writer.ts";
 
 /** BK-21: uploads the last writes of a replaced owner to the timeline that it has lost. */
 export class FormerTimeline {

@@ -1,30 +1,30 @@
-import type { Logger } from "../../runtime/index.js";
+import type { Logger } from "../../runtime/index.ts";
 import {
   type Catalog,
   type History,
   historyOf,
   segmentsBetween,
   type Timeline,
-} from "../catalog.js";
-import { describeFailure } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
+} from "../catalog.ts";
+import { describeFailure } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
 import {
   buildManifest,
   type Manifest,
   type RecentCatalog,
   recentCatalog,
   writeManifest,
-} from "../manifest.js";
-import { firstIndexPrefix } from "../names.js";
-import type { StoredObject } from "../object-store.js";
-import { latestWriter } from "../ownership/succession.js";
-import { gapWarnings, keyWarnings } from "../warnings.js";
-import type { LeftBehindReport } from "./left-behind-report.js";
-import type { MergeTask } from "./merge-plan.js";
-import { Merger } from "./merger.js";
-import { surplusSnapshots } from "./restart-snapshots.js";
-import { expiredObjects, type RetentionPolicy } from "./retention.js";
-import type { TimelineDeps, TimelineWriter } from "./timeline-writer.js";
+} from "../manifest.ts";
+import { firstIndexPrefix } from "../names.ts";
+import type { StoredObject } from "../object-store.ts";
+import { latestWriter } from "../ownership/succession.ts";
+import { gapWarnings, keyWarnings } from "../warnings.ts";
+import type { LeftBehindReport } from "./left-behind-report.ts";
+import type { MergeTask } from "./merge-plan.ts";
+import { Merger } from "./merger.ts";
+import { surplusSnapshots } from "./restart-snapshots.ts";
+import { expiredObjects, type RetentionPolicy } from "./retention.ts";
+import type { TimelineDeps, TimelineWriter } from "./timeline-writer.ts";
 
 export interface HousekeeperDeps extends TimelineDeps {
   readonly schedule: TimelineDeps["schedule"] &

@@ -1,8 +1,8 @@
-import type { Catalog } from "../catalog.js";
-import { type LeftBehind, leftBehindText, writesLeftBehind } from "../left-behind.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { DISMISSAL_PREFIX, dismissalName } from "../names.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
+import type { Catalog } from "../catalog.ts";
+import { type LeftBehind, leftBehindText, writesLeftBehind } from "../left-behind.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { DISMISSAL_PREFIX, dismissalName } from "../names.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
 
 /** The writes that were left behind, as of the writer's last listing of the backup. */
 export class LeftBehindReport {

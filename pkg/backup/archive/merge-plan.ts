@@ -1,7 +1,7 @@
 /** Pure decisions about which segments to merge. */
 
-import type { Catalog, Segment, Timeline } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
+import type { Catalog, Segment, Timeline } from "../catalog.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
 
 export type MergeTask = { readonly timeline: Timeline; readonly parts: readonly Segment[] } & (
   | { readonly kind: "merge" }

@@ -1,11 +1,11 @@
-import type { AcknowledgedEntry } from "../../replication/outcomes/outcome-files.js";
-import type { Catalog, Segment, Timeline } from "../catalog.js";
-import { commandOf, packEntries, segmentMetadata } from "../entry-codec.js";
-import { BackupError } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { segmentName } from "../names.js";
-import type { Repository, SegmentContent } from "../repository.js";
-import { type MergeTask, planMerges } from "./merge-plan.js";
+import type { AcknowledgedEntry } from "../../replication/outcomes/outcome-files.ts";
+import type { Catalog, Segment, Timeline } from "../catalog.ts";
+import { commandOf, packEntries, segmentMetadata } from "../entry-codec.ts";
+import { BackupError } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { segmentName } from "../names.ts";
+import type { Repository, SegmentContent } from "../repository.ts";
+import { type MergeTask, planMerges } from "./merge-plan.ts";
 
 type Part = SegmentContent & { readonly segment: Segment };
 

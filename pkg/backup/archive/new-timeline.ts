@@ -1,21 +1,21 @@
 /** Decides where a timeline starts, and writes its identity. */
 
-import { isUnused, newestTimelineId } from "../catalog.js";
-import { encodeIdentity } from "../identity.js";
-import { identityName, type Point, sequenceOf, timelineId } from "../names.js";
-import { WHOLE_TIMELINE } from "../ownership/core/state.js";
-import type { Handover } from "../ownership/handover.js";
-import { baseOf } from "../ownership/handover-records.js";
-import type { Admission, Ownership } from "../ownership/ownership.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
-import { type Continuation, continuationOfClaim, findContinuation } from "./continuation.js";
-import type { SnapshotSource } from "./snapshot-source.js";
+import { isUnused, newestTimelineId } from "../catalog.ts";
+import { encodeIdentity } from "../identity.ts";
+import { identityName, type Point, sequenceOf, timelineId } from "../names.ts";
+import { WHOLE_TIMELINE } from "../ownership/core/state.ts";
+import type { Handover } from "../ownership/handover.ts";
+import { baseOf } from "../ownership/handover-records.ts";
+import type { Admission, Ownership } from "../ownership/ownership.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
+import { type Continuation, continuationOfClaim, findContinuation } from "./continuation.ts";
+import type { SnapshotSource } from "./snapshot-source.ts";
 import {
   snapshotAt,
   type TimelineStart,
   TimelineWriter,
   uploadSnapshot,
-} from "./timeline-writer.js";
+} from "./timeline-writer.ts";
 
 export interface NewTimeline {
   readonly admission: Admission;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { compactableIndex } from "../../replication/mode/log-retention.js";
-import { silentLogger } from "../../runtime/index.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { NodeArchive, type NodeArchiveDeps } from "./node-archive.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { compactableIndex } from "../../replication/mode/log-retention.ts";
+import { silentLogger } from "../../runtime/index.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { NodeArchive, type NodeArchiveDeps } from "./node-archive.ts";
 
 function open() {
   const time = new VirtualTime();

@@ -1,21 +1,21 @@
-import { toLogIndex } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { History, NodeHistory } from "../../replication/history/index.js";
-import type { ArchiveHost, BackupHealth, LogArchive, LogHold } from "../../replication/index.js";
-import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
-import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
-import type { Entry } from "../../replication/ports/entry.js";
-import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.js";
-import type { SkipList } from "../../replication/skip/skip-list.js";
-import { decodeMarker } from "../../replication/verification/wire.js";
-import type { RuntimeDeps } from "../../runtime/index.js";
-import { commandOf, digestHash, packEntries } from "../entry-codec.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import type { ClaimFile } from "../ownership/claim-file.js";
-import type { LagTest } from "../ownership/outdated.js";
-import { Activation } from "./activation.js";
-import type { CompletionFile } from "./completion-file.js";
-import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.js";
+import { toLogIndex } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { History, NodeHistory } from "../../replication/history/index.ts";
+import type { ArchiveHost, BackupHealth, LogArchive, LogHold } from "../../replication/index.ts";
+import type { OutcomeFiles } from "../../replication/outcomes/outcome-files.ts";
+import { outcomeKey } from "../../replication/outcomes/outcome-log.ts";
+import type { Entry } from "../../replication/ports/entry.ts";
+import type { Digest, LogStore, StateMachine } from "../../replication/ports/index.ts";
+import type { SkipList } from "../../replication/skip/skip-list.ts";
+import { decodeMarker } from "../../replication/verification/wire.ts";
+import type { RuntimeDeps } from "../../runtime/index.ts";
+import { commandOf, digestHash, packEntries } from "../entry-codec.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import type { ClaimFile } from "../ownership/claim-file.ts";
+import type { LagTest } from "../ownership/outdated.ts";
+import { Activation } from "./activation.ts";
+import type { CompletionFile } from "./completion-file.ts";
+import type { ArchiveProgress, ArchiveSource, PackedRange, SourceStatus } from "./source.ts";
 
 /** An `Archiver` in this thread or in another. */
 export interface RunningArchiver {

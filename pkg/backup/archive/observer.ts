@@ -1,10 +1,10 @@
-import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
-import { describeFailure, isMissing, unlessUnreadable } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { listHeads, type ManifestHeader, readManifest, recentCatalog } from "../manifest.js";
-import { MANIFEST_NAME, parseName } from "../names.js";
-import type { Repository } from "../repository.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
+import { compareHistories, type History as LogHistory } from "../../replication/history/index.ts";
+import { describeFailure, isMissing, unlessUnreadable } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { listHeads, type ManifestHeader, readManifest, recentCatalog } from "../manifest.ts";
+import { MANIFEST_NAME, parseName } from "../names.ts";
+import type { Repository } from "../repository.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
 
 const SAME_LOCATION = "all members need the same volume or bucket";
 

@@ -1,16 +1,16 @@
-import { describeFailure } from "../errors.js";
-import { encodeIdentity, type Identity } from "../identity.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { identityName } from "../names.js";
-import type { Admission, Ownership } from "../ownership/ownership.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
-import { Housekeeper } from "./housekeeper.js";
-import type { LeftBehindReport } from "./left-behind-report.js";
-import type { NewTimeline } from "./new-timeline.js";
-import type { Rounds } from "./rounds.js";
-import type { SnapshotSource } from "./snapshot-source.js";
-import type { SourceStatus } from "./source.js";
-import { snapshotAt, type TimelineWriter, uploadSnapshot } from "./timeline-writer.js";
+import { describeFailure } from "../errors.ts";
+import { encodeIdentity, type Identity } from "../identity.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { identityName } from "../names.ts";
+import type { Admission, Ownership } from "../ownership/ownership.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
+import { Housekeeper } from "./housekeeper.ts";
+import type { LeftBehindReport } from "./left-behind-report.ts";
+import type { NewTimeline } from "./new-timeline.ts";
+import type { Rounds } from "./rounds.ts";
+import type { SnapshotSource } from "./snapshot-source.ts";
+import type { SourceStatus } from "./source.ts";
+import { snapshotAt, type TimelineWriter, uploadSnapshot } from "./timeline-writer.ts";
 
 interface OpenTimelineDeps extends ArchiverDeps {
   readonly ownership: Ownership;

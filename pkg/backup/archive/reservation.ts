@@ -1,9 +1,9 @@
-import { BACKUP_LIMITS } from "../limits.js";
-import { WHOLE_TIMELINE } from "../ownership/core/state.js";
-import type { Handover } from "../ownership/handover.js";
-import type { ArchiverDeps } from "./archiver-deps.js";
-import type { NewTimeline } from "./new-timeline.js";
-import type { SourceStatus } from "./source.js";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { WHOLE_TIMELINE } from "../ownership/core/state.ts";
+import type { Handover } from "../ownership/handover.ts";
+import type { ArchiverDeps } from "./archiver-deps.ts";
+import type { NewTimeline } from "./new-timeline.ts";
+import type { SourceStatus } from "./source.ts";
 
 /** A timeline that a replaceable node has created, and does not own yet. */
 export class TimelineReservation {

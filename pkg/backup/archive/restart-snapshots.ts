@@ -1,6 +1,6 @@
-import { type History, segmentsBetween } from "../catalog.js";
-import { unlessUnreadable } from "../errors.js";
-import type { Repository } from "../repository.js";
+import { type History, segmentsBetween } from "../catalog.ts";
+import { unlessUnreadable } from "../errors.ts";
+import type { Repository } from "../repository.ts";
 
 interface ThinningPolicy {
   readonly snapshotIntervalMs: number;

@@ -1,8 +1,8 @@
-import { type Catalog, type History, survivingHistories } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { contestName, parseDismissalName, parseHandoverName, sequenceOf } from "../names.js";
-import { isOpenContest } from "../ownership/contest.js";
-import { BACKUP_RULES } from "../ownership/rules.js";
+import { type Catalog, type History, survivingHistories } from "../catalog.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { contestName, parseDismissalName, parseHandoverName, sequenceOf } from "../names.ts";
+import { isOpenContest } from "../ownership/contest.ts";
+import { BACKUP_RULES } from "../ownership/rules.ts";
 
 export interface RetentionPolicy {
   /** Every time in this window can be restored. */

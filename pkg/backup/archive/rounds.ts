@@ -1,4 +1,4 @@
-import type { Cancel, Timers } from "../../runtime/index.js";
+import type { Cancel, Timers } from "../../runtime/index.ts";
 
 type Phase =
   | { readonly name: "sleeping"; readonly cancel: Cancel }

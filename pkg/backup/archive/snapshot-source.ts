@@ -1,8 +1,8 @@
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import { describeFailure } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import type { Point } from "../names.js";
-import type { TimelineDeps } from "./timeline-writer.js";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import { describeFailure } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import type { Point } from "../names.ts";
+import type { TimelineDeps } from "./timeline-writer.ts";
 
 /** Takes the node's snapshots. A failed one is not repeated at once, because each copies the state. */
 export class SnapshotSource {

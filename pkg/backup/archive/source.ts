@@ -1,8 +1,8 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { History } from "../../replication/history/index.js";
-import type { BackupHealth } from "../../replication/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Point, Range } from "../names.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { History } from "../../replication/history/index.ts";
+import type { BackupHealth } from "../../replication/index.ts";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import type { Point, Range } from "../names.ts";
 
 export interface SourceStatus {
   /** The last term in which this node was the leader; undefined if it has not led since its start. */

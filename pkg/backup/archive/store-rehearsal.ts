@@ -1,6 +1,6 @@
-import type { Clock } from "../../runtime/index.js";
-import { describeFailure } from "../errors.js";
-import type { ObjectStore } from "../object-store.js";
+import type { Clock } from "../../runtime/index.ts";
+import { describeFailure } from "../errors.ts";
+import type { ObjectStore } from "../object-store.ts";
 
 /** The interval at which the credential files are compared, and a first failure is retried. */
 const CHECK_MS = 3_000;

@@ -1,12 +1,12 @@
-import { messageOf } from "../../base/message-of.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { segmentMetadata } from "../entry-codec.js";
-import { BackupError } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { type Point, pointName, segmentName, type TimelineName } from "../names.js";
-import type { Repository, SnapshotOrigin } from "../repository.js";
-import type { ArchiveSource, PackedRange } from "./source.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { segmentMetadata } from "../entry-codec.ts";
+import { BackupError } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { type Point, pointName, segmentName, type TimelineName } from "../names.ts";
+import type { Repository, SnapshotOrigin } from "../repository.ts";
+import type { ArchiveSource, PackedRange } from "./source.ts";
 
 export interface TimelineDeps {
   readonly source: ArchiveSource;

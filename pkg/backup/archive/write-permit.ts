@@ -1,7 +1,7 @@
-import { HANDOVER_RULES } from "../ownership/core/rules.js";
-import type { OwnershipState } from "../ownership/core/state.js";
-import type { NotOwner } from "../ownership/ownership.js";
-import type { WritePermit } from "./source.js";
+import { HANDOVER_RULES } from "../ownership/core/rules.ts";
+import type { OwnershipState } from "../ownership/core/state.ts";
+import type { NotOwner } from "../ownership/ownership.ts";
+import type { WritePermit } from "./source.ts";
 
 /** The consecutive failed rounds of an archiver. */
 export interface RoundFailure {

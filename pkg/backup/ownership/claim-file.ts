@@ -1,6 +1,6 @@
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import type { Claim } from "./core/state.js";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import type { Claim } from "./core/state.ts";
 
 const CLAIM_FILE = "backup-takeover.json";
 

@@ -6,12 +6,12 @@ import {
   identityOf,
   ORIGINAL,
   UNIDENTIFIED,
-} from "../../../test/support/backup/staged-backup.js";
-import { compareHistories } from "../../replication/history/index.js";
-import type { SourceStatus } from "../archive/source.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { contestName } from "../names.js";
-import { isContested, isSibling } from "./contest.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import { compareHistories } from "../../replication/history/index.ts";
+import type { SourceStatus } from "../archive/source.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { contestName } from "../names.ts";
+import { isContested, isSibling } from "./contest.ts";
 
 const OWNER = branch(ORIGINAL, 10, "start");
 const COPY = branch(ORIGINAL, 10, "start", { id: "copy" });

@@ -1,9 +1,9 @@
-import type { History as LogHistory, Relation } from "../../replication/history/index.js";
-import type { SourceStatus } from "../archive/source.js";
-import type { Catalog, History } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import type { Contest } from "../names.js";
-import { BACKUP_RULES } from "./rules.js";
+import type { History as LogHistory, Relation } from "../../replication/history/index.ts";
+import type { SourceStatus } from "../archive/source.ts";
+import type { Catalog, History } from "../catalog.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import type { Contest } from "../names.ts";
+import { BACKUP_RULES } from "./rules.ts";
 
 /** A writer that was last seen before this time had stopped when the history ended. */
 const runningSinceMs = ({ end }: History): number => end.timeMs - 2 * BACKUP_LIMITS.idleHeadMs;

@@ -1,14 +1,14 @@
-import type { History as LogHistory } from "../../replication/history/index.js";
-import type { Clock, Random } from "../../runtime/index.js";
-import type { Catalog } from "../catalog.js";
-import { unlessUnreadable } from "../errors.js";
-import { type Manifest, readManifest, recentCatalog } from "../manifest.js";
-import { handoverName, sequenceOf } from "../names.js";
-import type { Repository } from "../repository.js";
-import type { Base, Readmission, Survey, TimelineRecord } from "./core/state.js";
-import { lastTermOf } from "./rules.js";
-import { latestWriter } from "./succession.js";
-import { readWriter, writeWriter } from "./writer-record.js";
+import type { History as LogHistory } from "../../replication/history/index.ts";
+import type { Clock, Random } from "../../runtime/index.ts";
+import type { Catalog } from "../catalog.ts";
+import { unlessUnreadable } from "../errors.ts";
+import { type Manifest, readManifest, recentCatalog } from "../manifest.ts";
+import { handoverName, sequenceOf } from "../names.ts";
+import type { Repository } from "../repository.ts";
+import type { Base, Readmission, Survey, TimelineRecord } from "./core/state.ts";
+import { lastTermOf } from "./rules.ts";
+import { latestWriter } from "./succession.ts";
+import { readWriter, writeWriter } from "./writer-record.ts";
 
 export interface RecordDeps {
   readonly repository: Repository;

@@ -1,18 +1,18 @@
 import { describe, expect, it } from "vitest";
-import { unavailable } from "../../../test/support/backup/memory-bucket.js";
+import { unavailable } from "../../../test/support/backup/memory-bucket.ts";
 import {
   backupOf,
   identityOf,
   ORIGINAL,
   StagedBackup,
-} from "../../../test/support/backup/staged-backup.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { ClaimFile } from "./claim-file.js";
-import type { Phase } from "./core/state.js";
-import { Handover } from "./handover.js";
-import { HandoverRecords, restoreMsOf } from "./handover-records.js";
-import { requestHandover } from "./request-handover.js";
-import { writeWriter } from "./writer-record.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { ClaimFile } from "./claim-file.ts";
+import type { Phase } from "./core/state.ts";
+import { Handover } from "./handover.ts";
+import { HandoverRecords, restoreMsOf } from "./handover-records.ts";
+import { requestHandover } from "./request-handover.ts";
+import { writeWriter } from "./writer-record.ts";
 
 const { ownerCheckMs, heartbeatMs, ignoredRequestMs } = BACKUP_LIMITS;
 const FIRST = "000001-00000000";

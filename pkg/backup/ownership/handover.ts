@@ -1,8 +1,8 @@
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import type { Catalog } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { handoverName } from "../names.js";
-import type { ClaimFile } from "./claim-file.js";
+import type { Cancel, Logger, Timers } from "../../runtime/index.ts";
+import type { Catalog } from "../catalog.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { handoverName } from "../names.ts";
+import type { ClaimFile } from "./claim-file.ts";
 import {
   EMPTY_NODE,
   type OwnershipEffect,
@@ -10,9 +10,9 @@ import {
   type OwnershipInput,
   type OwnershipState,
   startingState,
-} from "./core/state.js";
-import { stepOwnership } from "./core/step.js";
-import { HandoverRecords, type RecordDeps } from "./handover-records.js";
+} from "./core/state.ts";
+import { stepOwnership } from "./core/step.ts";
+import { HandoverRecords, type RecordDeps } from "./handover-records.ts";
 
 /** A standalone node that an instance on an empty disk may replace. */
 export interface Claimant {

@@ -1,8 +1,8 @@
-import { compareHistories, type History as LogHistory } from "../../replication/history/index.js";
-import { type Catalog, isUnused } from "../catalog.js";
-import type { RestoredFrom } from "../identity.js";
-import { BACKUP_RULES } from "./rules.js";
-import { newRestores } from "./succession.js";
+import { compareHistories, type History as LogHistory } from "../../replication/history/index.ts";
+import { type Catalog, isUnused } from "../catalog.ts";
+import type { RestoredFrom } from "../identity.ts";
+import { BACKUP_RULES } from "./rules.ts";
+import { newRestores } from "./succession.ts";
 
 /** `isOutdated` for one listing of the backup. */
 export type LagTest = (own: LogHistory) => boolean;

@@ -7,14 +7,14 @@ import {
   ORIGINAL,
   StagedBackup,
   UNIDENTIFIED,
-} from "../../../test/support/backup/staged-backup.js";
-import type { History } from "../../replication/history/index.js";
-import type { Identity } from "../identity.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { buildManifest, writeManifest } from "../manifest.js";
-import { pointName, replacementName } from "../names.js";
-import { Ownership, type OwnershipDeps } from "./ownership.js";
-import { writeWriter } from "./writer-record.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import type { History } from "../../replication/history/index.ts";
+import type { Identity } from "../identity.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { buildManifest, writeManifest } from "../manifest.ts";
+import { pointName, replacementName } from "../names.ts";
+import { Ownership, type OwnershipDeps } from "./ownership.ts";
+import { writeWriter } from "./writer-record.ts";
 
 const { deposedMsMax, idleHeadMs, ownerCheckMs } = BACKUP_LIMITS;
 const FIRST = "000001-00000000";

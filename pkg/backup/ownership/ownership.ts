@@ -1,21 +1,21 @@
-import { sh } from "../../base/shell.js";
-import type { History as LogHistory, Relation } from "../../replication/history/index.js";
-import { supersededSide } from "../../replication/history/supersession.js";
-import type { TimelineDeps } from "../archive/timeline-writer.js";
-import { type Catalog, type History, isUnused } from "../catalog.js";
-import { isEncrypted, KEY_REMEDY } from "../encryption.js";
-import type { Identity, RestoredFrom } from "../identity.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.js";
-import { type Contest, contestName } from "../names.js";
-import { isSibling } from "./contest.js";
-import { HANDOVER_RULES } from "./core/rules.js";
-import type { Claimant } from "./handover.js";
-import { readmissionOf, timelinesOf } from "./handover-records.js";
-import { isOutdated } from "./outdated.js";
-import { isRestoredFrom, relationTo } from "./relation.js";
-import { closeRequest, isRequested } from "./replacement.js";
-import { BACKUP_RULES, lastTermOf } from "./rules.js";
+import { sh } from "../../base/shell.ts";
+import type { History as LogHistory, Relation } from "../../replication/history/index.ts";
+import { supersededSide } from "../../replication/history/supersession.ts";
+import type { TimelineDeps } from "../archive/timeline-writer.ts";
+import { type Catalog, type History, isUnused } from "../catalog.ts";
+import { isEncrypted, KEY_REMEDY } from "../encryption.ts";
+import type { Identity, RestoredFrom } from "../identity.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { type Manifest, type RecentCatalog, readManifest, recentCatalog } from "../manifest.ts";
+import { type Contest, contestName } from "../names.ts";
+import { isSibling } from "./contest.ts";
+import { HANDOVER_RULES } from "./core/rules.ts";
+import type { Claimant } from "./handover.ts";
+import { readmissionOf, timelinesOf } from "./handover-records.ts";
+import { isOutdated } from "./outdated.ts";
+import { isRestoredFrom, relationTo } from "./relation.ts";
+import { closeRequest, isRequested } from "./replacement.ts";
+import { BACKUP_RULES, lastTermOf } from "./rules.ts";
 import {
   classifyWriter,
   latestWriter,
@@ -24,8 +24,8 @@ import {
   type Right,
   restoreIds,
   tenureOf,
-} from "./succession.js";
-import { readWriter, writeWriter } from "./writer-record.js";
+} from "./succession.ts";
+import { readWriter, writeWriter } from "./writer-record.ts";
 
 export interface OwnershipDeps extends TimelineDeps {
   readonly schedule: TimelineDeps["schedule"] & { readonly retentionMs: number };
@@ -36,17 +36,17 @@ export interface OwnershipDeps extends TimelineDeps {
 
 /** The backup belongs to another history, or needs a key. The message names the remedy. */
 export class NotOwner extends Error {
+  readonly replaceWith: string | undefined;
+  readonly isOutdated: boolean;
   override readonly name = "NotOwner";
   /**
    * @param replaceWith - the id for `backup replace`, if that is a remedy
    * @param isOutdated - whether the backup has newer entries of the node's own database
    */
-  constructor(
-    message: string,
-    readonly replaceWith?: string,
-    readonly isOutdated = false,
-  ) {
+  constructor(message: string, replaceWith?: string, isOutdated = false) {
     super(message);
+    this.replaceWith = replaceWith;
+    this.isOutdated = isOutdated;
   }
 }
 

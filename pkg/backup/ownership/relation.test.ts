@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { unavailable } from "../../../test/support/backup/memory-bucket.js";
+import { unavailable } from "../../../test/support/backup/memory-bucket.ts";
 import {
   backupOf,
   branch,
@@ -8,10 +8,10 @@ import {
   ORIGINAL,
   UNIDENTIFIED,
   withOrigin,
-} from "../../../test/support/backup/staged-backup.js";
-import type { History } from "../../replication/history/index.js";
-import type { Identity } from "../identity.js";
-import { isRestoredFrom, relationTo } from "./relation.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import type { History } from "../../replication/history/index.ts";
+import type { Identity } from "../identity.ts";
+import { isRestoredFrom, relationTo } from "./relation.ts";
 
 const LATER_TERM = branch(UNIDENTIFIED, 10, "election");
 /** The logs of two members that drew different origins during an upgrade. */

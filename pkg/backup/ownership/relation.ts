@@ -3,14 +3,14 @@ import {
   type History as LogHistory,
   type Relation,
   timelineAt,
-} from "../../replication/history/index.js";
-import { compareLastCommand } from "../archive/continuation.js";
-import type { TimelineDeps } from "../archive/timeline-writer.js";
-import type { History } from "../catalog.js";
-import { unlessUnreadable } from "../errors.js";
-import type { RestoredFrom } from "../identity.js";
-import type { Repository, SnapshotOrigin } from "../repository.js";
-import { lastTermOf } from "./rules.js";
+} from "../../replication/history/index.ts";
+import { compareLastCommand } from "../archive/continuation.ts";
+import type { TimelineDeps } from "../archive/timeline-writer.ts";
+import type { History } from "../catalog.ts";
+import { unlessUnreadable } from "../errors.ts";
+import type { RestoredFrom } from "../identity.ts";
+import type { Repository, SnapshotOrigin } from "../repository.ts";
+import { lastTermOf } from "./rules.ts";
 
 const FOREIGN: Relation = { kind: "foreign", common: 0 };
 /** A database that has had an identity since its creation drew it at this index or before. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { StagedBackup } from "../../../test/support/backup/staged-backup.js";
-import { closeRequest, isRequested, requestReplacement } from "./replacement.js";
+import { StagedBackup } from "../../../test/support/backup/staged-backup.ts";
+import { closeRequest, isRequested, requestReplacement } from "./replacement.ts";
 
 const ID = "000000000000000a";
 

@@ -1,8 +1,8 @@
-import { delay, type Timers } from "../../runtime/index.js";
-import { BackupError, unlessUnreadable } from "../errors.js";
-import { parseReplacementName, replacementName } from "../names.js";
-import type { Repository } from "../repository.js";
-import { versionPrefix } from "../stores/write-once-store.js";
+import { delay, type Timers } from "../../runtime/index.ts";
+import { BackupError, unlessUnreadable } from "../errors.ts";
+import { parseReplacementName, replacementName } from "../names.ts";
+import type { Repository } from "../repository.ts";
+import { versionPrefix } from "../stores/write-once-store.ts";
 
 const POLL_MS = 250;
 /** A refused node lists the backup after a pause that grows with the duration of a listing. */

@@ -1,10 +1,10 @@
-import { delay } from "../../runtime/index.js";
-import { type Catalog, newestTimelineId } from "../catalog.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { handoverName } from "../names.js";
-import type { Claim } from "./core/state.js";
-import { Handover, type HandoverDeps } from "./handover.js";
-import { baseOf, restoreMsOf } from "./handover-records.js";
+import { delay } from "../../runtime/index.ts";
+import { type Catalog, newestTimelineId } from "../catalog.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { handoverName } from "../names.ts";
+import type { Claim } from "./core/state.ts";
+import { Handover, type HandoverDeps } from "./handover.ts";
+import { baseOf, restoreMsOf } from "./handover-records.ts";
 
 const POLL_MS = 250;
 

@@ -5,11 +5,11 @@ import {
   FOREIGN,
   identityOf,
   ORIGINAL,
-} from "../../../test/support/backup/staged-backup.js";
-import { compareHistories } from "../../replication/history/index.js";
-import { HANDOVER_RULES } from "./core/rules.js";
-import { readmissionOf } from "./handover-records.js";
-import { BACKUP_RULES } from "./rules.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import { compareHistories } from "../../replication/history/index.ts";
+import { HANDOVER_RULES } from "./core/rules.ts";
+import { readmissionOf } from "./handover-records.ts";
+import { BACKUP_RULES } from "./rules.ts";
 
 const ROLLED_BACK = branch(ORIGINAL, 5, "election");
 

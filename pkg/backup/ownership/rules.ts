@@ -5,9 +5,9 @@ import {
   type History as LogHistory,
   type Timeline as LogTimeline,
   type Relation,
-} from "../../replication/history/index.js";
-import type { Identity, Tenure } from "../identity.js";
-import { BACKUP_LIMITS } from "../limits.js";
+} from "../../replication/history/index.ts";
+import type { Identity, Tenure } from "../identity.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
 
 export const lastTermOf = ({ timelines }: LogHistory): number => timelines.at(-1)?.term ?? 0;
 

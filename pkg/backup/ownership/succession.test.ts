@@ -6,10 +6,10 @@ import {
   identityOf,
   ORIGINAL,
   UNIDENTIFIED,
-} from "../../../test/support/backup/staged-backup.js";
-import type { History } from "../../replication/history/index.js";
-import type { Identity, Tenure } from "../identity.js";
-import { classifyWriter, newRestores, nextTenure, type Right, restoreIds } from "./succession.js";
+} from "../../../test/support/backup/staged-backup.ts";
+import type { History } from "../../replication/history/index.ts";
+import type { Identity, Tenure } from "../identity.ts";
+import { classifyWriter, newRestores, nextTenure, type Right, restoreIds } from "./succession.ts";
 
 const ELECTED = branch(ORIGINAL, 10, "election");
 

@@ -6,12 +6,12 @@ import {
   isDivergent,
   type History as LogHistory,
   type Timeline as LogTimeline,
-} from "../../replication/history/index.js";
-import type { Catalog, History, Timeline } from "../catalog.js";
-import { FIRST_TENURE, type Identity, type RestoredFrom, type Tenure } from "../identity.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { HANDOVER_RULES } from "./core/rules.js";
-import { BACKUP_RULES, lastTermOf, timelinesAfter } from "./rules.js";
+} from "../../replication/history/index.ts";
+import type { Catalog, History, Timeline } from "../catalog.ts";
+import { FIRST_TENURE, type Identity, type RestoredFrom, type Tenure } from "../identity.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { HANDOVER_RULES } from "./core/rules.ts";
+import { BACKUP_RULES, lastTermOf, timelinesAfter } from "./rules.ts";
 
 /** Why a node may write to the backup. */
 export type Right = "continuation" | "vacancy" | "restore" | "command" | "reclaim";

@@ -1,6 +1,6 @@
-import { unlessUnreadable } from "../errors.js";
-import { WRITER_NAME } from "../names.js";
-import type { Repository } from "../repository.js";
+import { unlessUnreadable } from "../errors.ts";
+import { WRITER_NAME } from "../names.ts";
+import type { Repository } from "../repository.ts";
 
 /** @returns an empty string if the record is missing or corrupt */
 export async function readWriter(repository: Repository): Promise<string> {

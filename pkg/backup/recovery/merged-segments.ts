@@ -1,7 +1,7 @@
-import { buildCatalog, type Segment } from "../catalog.js";
-import { isMissing } from "../errors.js";
-import { directoryOf } from "../names.js";
-import { type Repository, type SegmentContent, sliceOf } from "../repository.js";
+import { buildCatalog, type Segment } from "../catalog.ts";
+import { isMissing } from "../errors.ts";
+import { directoryOf } from "../names.ts";
+import { type Repository, type SegmentContent, sliceOf } from "../repository.ts";
 
 /** A merged segment can itself be merged between a listing and its download. */
 const LISTINGS_MAX = 3;

@@ -4,12 +4,12 @@ import {
   type Segment,
   segmentsBetween,
   type Timeline,
-} from "../catalog.js";
-import { isMissing, missingObject } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { segmentPrefix, timelineDirectory } from "../names.js";
-import type { Repository, SegmentContent } from "../repository.js";
-import { MergedSegments } from "./merged-segments.js";
+} from "../catalog.ts";
+import { isMissing, missingObject } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { segmentPrefix, timelineDirectory } from "../names.ts";
+import type { Repository, SegmentContent } from "../repository.ts";
+import { MergedSegments } from "./merged-segments.ts";
 
 /** The objects that reproduce the state at `position`. */
 export interface RecoveryPlan {

@@ -1,10 +1,10 @@
-import type { Position } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { commandOf, digestHash } from "../entry-codec.js";
-import { BackupError, corruptObject } from "../errors.js";
-import type { Repository, SnapshotOrigin } from "../repository.js";
-import { type RecoveryPlan, readSegments } from "./plan.js";
+import type { Position } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.ts";
+import { commandOf, digestHash } from "../entry-codec.ts";
+import { BackupError, corruptObject } from "../errors.ts";
+import type { Repository, SnapshotOrigin } from "../repository.ts";
+import { type RecoveryPlan, readSegments } from "./plan.ts";
 
 const BATCH_ENTRIES = 1_000;
 

@@ -1,13 +1,13 @@
 /** Resolves what an operator asks for to a history and a position in it. */
 
-import { sh } from "../../base/shell.js";
-import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.js";
-import { BackupError } from "../errors.js";
-import { BACKUP_LIMITS } from "../limits.js";
-import { isContested } from "../ownership/contest.js";
-import type { Repository } from "../repository.js";
-import { readSegments, requireSegments, startOf } from "./plan.js";
-import { stampOf } from "./timestamps.js";
+import { sh } from "../../base/shell.ts";
+import { type Catalog, type History, historyOf, survivingHistories } from "../catalog.ts";
+import { BackupError } from "../errors.ts";
+import { BACKUP_LIMITS } from "../limits.ts";
+import { isContested } from "../ownership/contest.ts";
+import type { Repository } from "../repository.ts";
+import { readSegments, requireSegments, startOf } from "./plan.ts";
+import { stampOf } from "./timestamps.ts";
 
 export interface RecoveryTarget {
   /** The history that ends with this timeline. By default the current one. */

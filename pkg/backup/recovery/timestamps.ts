@@ -1,12 +1,12 @@
 /** Finds transactions by their timestamps, which need not increase with their positions. */
 
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import type { Entry } from "../../replication/ports/index.js";
-import { type History, segmentsBetween } from "../catalog.js";
-import { commandOf } from "../entry-codec.js";
-import { unlessUnreadable } from "../errors.js";
-import type { Repository } from "../repository.js";
-import { readSegments } from "./plan.js";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import { type History, segmentsBetween } from "../catalog.ts";
+import { commandOf } from "../entry-codec.ts";
+import { unlessUnreadable } from "../errors.ts";
+import type { Repository } from "../repository.ts";
+import { readSegments } from "./plan.ts";
 
 export interface TransactionStamp {
   readonly position: number;

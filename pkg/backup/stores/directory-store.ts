@@ -14,12 +14,12 @@ import {
 } from "node:fs/promises";
 import { dirname, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { messageOf } from "../../base/message-of.js";
-import type { Random } from "../../runtime/index.js";
-import { BackupError, missingObject } from "../errors.js";
-import { parseIdentityName, parseName } from "../names.js";
-import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
-import { VolumeGuard, type VolumeRecord } from "./volume-guard.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Random } from "../../runtime/index.ts";
+import { BackupError, missingObject } from "../errors.ts";
+import { parseIdentityName, parseName } from "../names.ts";
+import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.ts";
+import { VolumeGuard, type VolumeRecord } from "./volume-guard.ts";
 
 const PARTIAL = /(\.[0-9a-f]{16})?\.partial$/;
 const TOP_LEVEL = /^(writer|manifest|(contest|replace|handover|0)-[^/]*)$/;

@@ -1,8 +1,8 @@
-import type { Random, Timers } from "../../runtime/index.js";
-import type { ObjectStore } from "../object-store.js";
-import { DirectoryStore } from "./directory-store.js";
-import type { S3Access } from "./s3-access.js";
-import type { VolumeRecord } from "./volume-guard.js";
+import type { Random, Timers } from "../../runtime/index.ts";
+import type { ObjectStore } from "../object-store.ts";
+import { DirectoryStore } from "./directory-store.ts";
+import type { S3Access } from "./s3-access.ts";
+import type { VolumeRecord } from "./volume-guard.ts";
 
 /** Where a backup is stored, as plain data that can be sent to a worker thread. */
 export interface StoreLocation {
@@ -22,6 +22,6 @@ export async function openStore(
   onRetry?: (text: string) => void,
 ): Promise<ObjectStore> {
   if (s3 === undefined) return new DirectoryStore(url, freeBytesMin, random, volume);
-  const { S3Store } = await import("./s3-store.js");
-  return new S3Store(url, s3, { sdk: await import("./s3-sdk.js"), timers, random, onRetry });
+  const { S3Store } = await import("./s3-store.ts");
+  return new S3Store(url, s3, { sdk: await import("./s3-sdk.ts"), timers, random, onRetry });
 }

@@ -3,9 +3,9 @@ import { Agent } from "node:https";
 import { createSecureContext, rootCertificates } from "node:tls";
 import { urlToHttpOptions } from "node:url";
 import { HttpsProxyAgent } from "https-proxy-agent";
-import { messageOf } from "../../base/message-of.js";
-import type { S3Access } from "./s3-access.js";
-import { ProxyError } from "./s3-errors.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { S3Access } from "./s3-access.ts";
+import { ProxyError } from "./s3-errors.ts";
 
 const TUNNEL_TIMEOUT_MS = 15_000;
 

@@ -1,8 +1,8 @@
-import { delay, type Random, type Timers } from "../../runtime/index.js";
-import { BackupError } from "../errors.js";
-import type { S3Access } from "./s3-access.js";
-import { s3Agent } from "./s3-agent.js";
-import { type KeyPair, RotatingKey } from "./s3-credentials.js";
+import { delay, type Random, type Timers } from "../../runtime/index.ts";
+import { BackupError } from "../errors.ts";
+import type { S3Access } from "./s3-access.ts";
+import { s3Agent } from "./s3-agent.ts";
+import { type KeyPair, RotatingKey } from "./s3-credentials.ts";
 import {
   hintFor,
   isClockSkewed,
@@ -10,8 +10,8 @@ import {
   reasonOf,
   refusesCredentials,
   statusOf,
-} from "./s3-errors.js";
-import type * as Sdk from "./s3-sdk.js";
+} from "./s3-errors.ts";
+import type * as Sdk from "./s3-sdk.ts";
 
 export interface S3Deps {
   readonly sdk: typeof Sdk;

@@ -1,5 +1,5 @@
-import { rereadSecret } from "./reread-secret.js";
-import type { S3Access } from "./s3-access.js";
+import { rereadSecret } from "./reread-secret.ts";
+import type { S3Access } from "./s3-access.ts";
 
 export interface KeyPair {
   readonly accessKeyId: string;

@@ -1,6 +1,6 @@
-import { messageOf } from "../../base/message-of.js";
-import { sh } from "../../base/shell.js";
-import { BackupError } from "../errors.js";
+import { messageOf } from "../../base/message-of.ts";
+import { sh } from "../../base/shell.ts";
+import { BackupError } from "../errors.ts";
 
 /** A response with a successful status whose content is incomplete or is an error. */
 export class InvalidResponse extends Error {

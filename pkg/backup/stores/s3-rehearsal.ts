@@ -1,8 +1,8 @@
 import { createHash } from "node:crypto";
-import { rereadSecret } from "./reread-secret.js";
-import type { S3Access } from "./s3-access.js";
-import { S3Connection, type S3Deps } from "./s3-connection.js";
-import { isTransient, statusOf } from "./s3-errors.js";
+import { rereadSecret } from "./reread-secret.ts";
+import type { S3Access } from "./s3-access.ts";
+import { S3Connection, type S3Deps } from "./s3-connection.ts";
+import { isTransient, statusOf } from "./s3-errors.ts";
 
 /** The name of the upload that a rehearsal begins. */
 export const REHEARSAL_NAME = "rehearsal";

@@ -6,9 +6,9 @@ import { tmpdir } from "node:os";
 import { Readable } from "node:stream";
 import { buffer } from "node:stream/consumers";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { openStore } from "./open-store.js";
-import type { S3Access } from "./s3-access.js";
+import { seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { openStore } from "./open-store.ts";
+import type { S3Access } from "./s3-access.ts";
 
 type Handler = (request: IncomingMessage, reply: ServerResponse, time: VirtualTime) => unknown;
 

@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
-import { missingObject } from "../errors.js";
-import { parseName } from "../names.js";
-import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.js";
-import type { S3Access } from "./s3-access.js";
-import { S3Connection, type S3Deps } from "./s3-connection.js";
-import { codeOf, InvalidResponse, isTransient, statusOf } from "./s3-errors.js";
-import { REHEARSAL_NAME, S3Rehearsal } from "./s3-rehearsal.js";
+import { missingObject } from "../errors.ts";
+import { parseName } from "../names.ts";
+import { isInRange, type NameRange, type ObjectStore, type StoredObject } from "../object-store.ts";
+import type { S3Access } from "./s3-access.ts";
+import { S3Connection, type S3Deps } from "./s3-connection.ts";
+import { codeOf, InvalidResponse, isTransient, statusOf } from "./s3-errors.ts";
+import { REHEARSAL_NAME, S3Rehearsal } from "./s3-rehearsal.ts";
 
 /** The size of upload parts and of download ranges. S3 requires parts of at least 5 MiB. */
 const PART_BYTES = 8 * 1024 * 1024;

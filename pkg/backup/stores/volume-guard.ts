@@ -1,8 +1,8 @@
 import { opendir, readFile, realpath, stat, writeFile } from "node:fs/promises";
 import { dirname } from "node:path";
-import { isMountPoint } from "../../runtime/node/volume.js";
-import { BackupError } from "../errors.js";
-import { expectedMounts } from "./expected-mounts.js";
+import { isMountPoint } from "../../runtime/node/volume.ts";
+import { BackupError } from "../errors.ts";
+import { expectedMounts } from "./expected-mounts.ts";
 
 /** Where a node remembers the volume of its backup directory. */
 export interface VolumeRecord {

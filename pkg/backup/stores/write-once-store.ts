@@ -1,6 +1,6 @@
-import type { Random } from "../../runtime/index.js";
-import { MANIFEST_NAME, parseReplacementName, WRITER_NAME } from "../names.js";
-import type { ObjectStore } from "../object-store.js";
+import type { Random } from "../../runtime/index.ts";
+import { MANIFEST_NAME, parseReplacementName, WRITER_NAME } from "../names.ts";
+import type { ObjectStore } from "../object-store.ts";
 
 const FIRST_VERSION = 999_999_999_999;
 

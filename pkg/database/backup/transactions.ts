@@ -1,14 +1,14 @@
-import type { History } from "../../backup/catalog.js";
-import { commandOf } from "../../backup/entry-codec.js";
-import { planRecovery } from "../../backup/recovery/plan.js";
-import { replay } from "../../backup/recovery/replay.js";
-import type { Repository } from "../../backup/repository.js";
-import { CommandType } from "../../replication/command.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { Effect, SqliteStorage } from "../../storage/index.js";
-import { RowCounter, type RowCounts } from "../../storage/sqlite/tables/row-counter.js";
-import { decodeRows } from "../../storage/tables/row-command.js";
+import type { History } from "../../backup/catalog.ts";
+import { commandOf } from "../../backup/entry-codec.ts";
+import { planRecovery } from "../../backup/recovery/plan.ts";
+import { replay } from "../../backup/recovery/replay.ts";
+import type { Repository } from "../../backup/repository.ts";
+import { CommandType } from "../../replication/command.ts";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Effect, SqliteStorage } from "../../storage/index.ts";
+import { RowCounter, type RowCounts } from "../../storage/sqlite/tables/row-counter.ts";
+import { decodeRows } from "../../storage/tables/row-command.ts";
 
 /** `schema` counts indexes, constraints, tables, views and sequences. */
 export const RECORD_KINDS = ["nodes", "relationships", "rows", "schema"] as const;

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { CsvError, type Dialect, decodeRecords } from "./index.js";
+import { CsvError, type Dialect, decodeRecords } from "./index.ts";
 
 const FILE: Dialect = { kind: "file-csv", recordCharsMax: 100 };
 const CSV: Dialect = { kind: "postgres-csv", delimiter: ",", quote: '"', nullString: "" };

@@ -1,5 +1,5 @@
-import type { Dialect, FileCsv, PostgresCsv, PostgresText } from "./dialect.js";
-import { CsvError, EncodingError } from "./errors.js";
+import type { Dialect, FileCsv, PostgresCsv, PostgresText } from "./dialect.ts";
+import { CsvError, EncodingError } from "./errors.ts";
 
 export interface CsvRecord {
   /** The line on which the record starts, from 1. */

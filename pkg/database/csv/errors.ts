@@ -11,27 +11,27 @@ export type CsvErrorCode =
 
 /** Malformed input. The message starts with the line number, so it can follow a file name. */
 export class CsvError extends Error {
+  readonly code: CsvErrorCode;
+  readonly line: number;
   override readonly name = "CsvError";
 
-  constructor(
-    readonly code: CsvErrorCode,
-    readonly line: number,
-    reason: string,
-  ) {
+  constructor(code: CsvErrorCode, line: number, reason: string) {
     super(`line ${line} ${reason}`);
+    this.code = code;
+    this.line = line;
   }
 }
 
 /** Thrown by a source of text chunks, which does not know the line number; the decoder adds it. */
 export class EncodingError extends Error {
+  readonly lineOffset: number;
+
   /**
    * @param lineOffset - the number of line endings between the end of the last chunk that was
    * decoded and the invalid bytes
    */
-  constructor(
-    readonly lineOffset: number,
-    reason: string,
-  ) {
+  constructor(lineOffset: number, reason: string) {
     super(reason);
+    this.lineOffset = lineOffset;
   }
 }

@@ -1,6 +1,6 @@
 import { TextDecoder } from "node:util";
-import { countLineEndings } from "./decoder.js";
-import { EncodingError } from "./errors.js";
+import { countLineEndings } from "./decoder.ts";
+import { EncodingError } from "./errors.ts";
 
 const SAVE_AS = 'save the file as UTF-8 (in a spreadsheet: "CSV UTF-8")';
 

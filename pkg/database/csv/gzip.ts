@@ -1,5 +1,5 @@
 import { Inflate } from "pako";
-import { EncodingError } from "./errors.js";
+import { EncodingError } from "./errors.ts";
 
 /** Deflate expands its input about 1,000 times at most, so this bounds the output of one step. */
 const STEP_BYTES = 16 * 1024;

@@ -9,9 +9,9 @@
  * converts from the client encoding itself and calls only `decodeRecords`.
  */
 
-export { type CsvRecord, countLineEndings, decodeRecords } from "./decoder.js";
-export type { Dialect } from "./dialect.js";
-export { CsvError, EncodingError } from "./errors.js";
-export { decodeFileText } from "./file-encoding.js";
-export { decompress } from "./gzip.js";
-export { csvRows } from "./rows.js";
+export { type CsvRecord, countLineEndings, decodeRecords } from "./decoder.ts";
+export type { Dialect } from "./dialect.ts";
+export { CsvError, EncodingError } from "./errors.ts";
+export { decodeFileText } from "./file-encoding.ts";
+export { decompress } from "./gzip.ts";
+export { csvRows } from "./rows.ts";

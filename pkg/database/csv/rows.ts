@@ -1,6 +1,6 @@
-import type { Value } from "../../storage/values/index.js";
-import type { CsvRecord } from "./decoder.js";
-import { CsvError } from "./errors.js";
+import type { Value } from "../../storage/values/index.ts";
+import type { CsvRecord } from "./decoder.ts";
+import { CsvError } from "./errors.ts";
 
 export interface RowHooks {
   readonly onHeader?: ((names: readonly string[]) => void) | undefined;

@@ -1,14 +1,14 @@
 import { afterAll, beforeAll, expect, it, vi } from "vitest";
-import { generateGraph } from "../../../test/bench/support/query-dataset.js";
-import { STATEMENTS } from "../../../test/bench/support/query-statements.js";
-import { Session } from "../../../test/support/cypher/session.js";
-import { measure } from "../../../test/support/cypher/work.js";
-import { budgetLedger, ledgerBytes, sharedByteBudget } from "../../base/index.js";
-import { ReadCache } from "../../storage/cache/read-cache.js";
-import type { Operation } from "../../storage/index.js";
-import { KeyedLinks } from "../../storage/sqlite/graph/keyed-links.js";
-import { KeyedEdges, KeyedNodes } from "../../storage/sqlite/graph/keyed-records.js";
-import { CypherEngine } from "./index.js";
+import { generateGraph } from "../../../test/bench/support/query-dataset.ts";
+import { STATEMENTS } from "../../../test/bench/support/query-statements.ts";
+import { Session } from "../../../test/support/cypher/session.ts";
+import { measure } from "../../../test/support/cypher/work.ts";
+import { budgetLedger, ledgerBytes, sharedByteBudget } from "../../base/index.ts";
+import { ReadCache } from "../../storage/cache/read-cache.ts";
+import type { Operation } from "../../storage/index.ts";
+import { KeyedLinks } from "../../storage/sqlite/graph/keyed-links.ts";
+import { KeyedEdges, KeyedNodes } from "../../storage/sqlite/graph/keyed-records.ts";
+import { CypherEngine } from "./index.ts";
 
 const PEOPLE = 1_500;
 /** A server's tuning for a million people, scaled down. */

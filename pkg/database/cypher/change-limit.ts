@@ -1,4 +1,4 @@
-import { CypherError } from "./errors.js";
+import { CypherError } from "./errors.ts";
 
 const IN_AUTOCOMMIT = "in autocommit mode (with a driver, session.run and not executeQuery)";
 
@@ -16,11 +16,11 @@ export const SIZE_ADVICE = {
 } as const;
 
 export class ChangeLimitError extends CypherError {
-  constructor(
-    readonly changesMax: number,
-    work: keyof typeof SIZE_ADVICE,
-  ) {
+  readonly changesMax: number;
+
+  constructor(changesMax: number, work: keyof typeof SIZE_ADVICE) {
     const message = `The transaction changes more than ${changesMax} entities, which cannot fit in one command. ${SIZE_ADVICE[work]}`;
     super("ArgumentError", "TooLarge", message, { phase: "runtime" });
+    this.changesMax = changesMax;
   }
 }

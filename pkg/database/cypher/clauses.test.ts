@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { having, rows } from "../../../test/support/cypher/results.js";
-import { float } from "../../storage/values/index.js";
-import { CypherEngine, WriteSet } from "./index.js";
+import { having, rows } from "../../../test/support/cypher/results.ts";
+import { float } from "../../storage/values/index.ts";
+import { CypherEngine, WriteSet } from "./index.ts";
 
 it.each([
   ["WITH 1 AS a, 2 AS b WITH *, a + b AS a RETURN a, b", ["3 | 2"]],

@@ -1,7 +1,7 @@
-import type { QueryMemory } from "../../base/index.js";
-import type { EdgeValue, NodeValue, Value, ValueMap } from "../../storage/values/index.js";
-import type { WriteSet } from "./graph/write-set.js";
-import type { SchemaCommand, Statement } from "./parser/ast.js";
+import type { QueryMemory } from "../../base/index.ts";
+import type { EdgeValue, NodeValue, Value, ValueMap } from "../../storage/values/index.ts";
+import type { WriteSet } from "./graph/write-set.ts";
+import type { SchemaCommand, Statement } from "./parser/ast.ts";
 
 /** Everything a statement cannot know by itself. The same context and graph give the same result. */
 export interface QueryContext {

@@ -1,7 +1,7 @@
-import { positionOf } from "./errors.js";
-import { nearest } from "./nearest.js";
-import type { Notice } from "./notices.js";
-import type { Clause, Expression, Query } from "./parser/ast.js";
+import { positionOf } from "./errors.ts";
+import { nearest } from "./nearest.ts";
+import type { Notice } from "./notices.ts";
+import type { Clause, Expression, Query } from "./parser/ast.ts";
 
 /** What the LOAD CSV clauses of one execution have read, for its warnings. */
 export class CsvReads {

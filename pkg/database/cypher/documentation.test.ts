@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { renderPlan } from "../../../test/support/cypher/plan-text.js";
-import { Session } from "../../../test/support/cypher/session.js";
-import { CypherEngine, CypherError } from "./index.js";
+import { renderPlan } from "../../../test/support/cypher/plan-text.ts";
+import { Session } from "../../../test/support/cypher/session.ts";
+import { CypherEngine, CypherError } from "./index.ts";
 
 const page = readFileSync("docs/database/cypher.md", "utf8");
 

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { renderPlan } from "../../../test/support/cypher/plan-text.js";
-import { Session } from "../../../test/support/cypher/session.js";
-import { canonical } from "../../../test/support/cypher/tck-values.js";
-import type { Value } from "../../storage/values/index.js";
-import { CypherEngine, CypherError, type PlanStep, type Procedure, WriteSet } from "./index.js";
-import { CYPHER_LIMITS } from "./limits.js";
+import { renderPlan } from "../../../test/support/cypher/plan-text.ts";
+import { Session } from "../../../test/support/cypher/session.ts";
+import { canonical } from "../../../test/support/cypher/tck-values.ts";
+import type { Value } from "../../storage/values/index.ts";
+import { CypherEngine, CypherError, type PlanStep, type Procedure, WriteSet } from "./index.ts";
+import { CYPHER_LIMITS } from "./limits.ts";
 
 const engine = new CypherEngine();
 

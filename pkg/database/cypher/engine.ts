@@ -1,39 +1,39 @@
-import { type Binder, pipeline } from "./binder/binder.js";
-import { bindOptions, withArguments } from "./binder/command-arguments.js";
-import { dependenciesOf } from "./binder/dependencies.js";
-import { describesServer, listsUsers, worksOnSystem } from "./binder/graph-access.js";
+import { type Binder, pipeline } from "./binder/binder.ts";
+import { bindOptions, withArguments } from "./binder/command-arguments.ts";
+import { dependenciesOf } from "./binder/dependencies.ts";
+import { describesServer, listsUsers, worksOnSystem } from "./binder/graph-access.ts";
 import {
   bindQuery,
   createBinder,
   hasTransactions,
   isWriting,
   listsTransactions,
-} from "./binder/queries.js";
-import { Frame, Scope } from "./binder/scope.js";
-import type { Dependencies, QueryContext } from "./context.js";
-import type { CsvReads } from "./csv-notices.js";
-import { CypherError, positionOf } from "./errors.js";
-import { Execution } from "./execution.js";
-import type { CompiledPlan } from "./executor/compile-plan.js";
-import { BUILT_IN_PROCEDURES } from "./functions/procedures.js";
-import { BUILT_IN_FUNCTIONS } from "./functions/registry.js";
-import type { WriteSet } from "./graph/write-set.js";
-import { CYPHER_LIMITS } from "./limits.js";
-import { NamesInUse } from "./names-in-use.js";
-import { type Notice, noticesOf } from "./notices.js";
-import type { RuleName } from "./optimizer/optimize.js";
+} from "./binder/queries.ts";
+import { Frame, Scope } from "./binder/scope.ts";
+import type { Dependencies, QueryContext } from "./context.ts";
+import type { CsvReads } from "./csv-notices.ts";
+import { CypherError, positionOf } from "./errors.ts";
+import { Execution } from "./execution.ts";
+import type { CompiledPlan } from "./executor/compile-plan.ts";
+import { BUILT_IN_PROCEDURES } from "./functions/procedures.ts";
+import { BUILT_IN_FUNCTIONS } from "./functions/registry.ts";
+import type { WriteSet } from "./graph/write-set.ts";
+import { CYPHER_LIMITS } from "./limits.ts";
+import { NamesInUse } from "./names-in-use.ts";
+import { type Notice, noticesOf } from "./notices.ts";
+import type { RuleName } from "./optimizer/optimize.ts";
 import type {
   CommandArguments,
   Query,
   SchemaCommand,
   Statement,
   UserCommand,
-} from "./parser/ast.js";
-import { parse, tooDeep } from "./parser/parse.js";
-import { PlanCache } from "./plan-cache.js";
-import { contains } from "./planner/traversal.js";
-import type { Procedure } from "./procedure.js";
-import { mayReadRelationships } from "./relationship-reads.js";
+} from "./parser/ast.ts";
+import { parse, tooDeep } from "./parser/parse.ts";
+import { PlanCache } from "./plan-cache.ts";
+import { contains } from "./planner/traversal.ts";
+import type { Procedure } from "./procedure.ts";
+import { mayReadRelationships } from "./relationship-reads.ts";
 
 /** A longer query stays cached only until a garbage collection. */
 const RETAINED_CHARS_MAX = 64 * 1024;
@@ -110,6 +110,7 @@ export class CypherEngine {
 
 /** A bound statement that can be executed any number of times. */
 export class PreparedQuery {
+  readonly text: string;
   readonly mode: Statement["mode"];
   readonly columns: readonly string[];
   /** Whether the query can change the graph. */
@@ -151,11 +152,12 @@ export class PreparedQuery {
   #dependencies: Dependencies | undefined;
 
   constructor(
-    readonly text: string,
+    text: string,
     statement: Statement,
     binder: Binder,
     disabledRules: ReadonlySet<RuleName>,
   ) {
+    this.text = text;
     const { mode, query, command, commandArguments = {} } = statement;
     this.mode = mode;
     this.#query = query;

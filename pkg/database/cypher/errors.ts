@@ -1,4 +1,4 @@
-import { passwordOffset, redactPasswords } from "../../base/redact-passwords.js";
+import { passwordOffset, redactPasswords } from "../../base/redact-passwords.ts";
 
 /**
  * The error classes of the openCypher Technology Compatibility Kit (TCK), its conformance suite.
@@ -76,6 +76,8 @@ interface CypherErrorOptions {
  * TCK. The message ends with the offending line of the query and a caret under the position.
  */
 export class CypherError extends Error {
+  readonly kind: ErrorKind;
+  readonly detail: string;
   override readonly name = "CypherError";
   readonly code: string;
   readonly phase: ErrorPhase;
@@ -84,13 +86,10 @@ export class CypherError extends Error {
   readonly at: number | undefined;
   position: SourcePosition | undefined;
 
-  constructor(
-    readonly kind: ErrorKind,
-    readonly detail: string,
-    message: string,
-    options: CypherErrorOptions = {},
-  ) {
+  constructor(kind: ErrorKind, detail: string, message: string, options: CypherErrorOptions = {}) {
     super(message, options.cause === undefined ? undefined : { cause: options.cause });
+    this.kind = kind;
+    this.detail = detail;
     this.code = DETAIL_CODES[detail] ?? STATUS_CODES[kind];
     this.phase = options.phase ?? "compile time";
     this.reason = message;

@@ -1,15 +1,15 @@
-import type { Value } from "../../storage/values/index.js";
-import type { Counters, QueryContext } from "./context.js";
-import { CypherError, runtimeError } from "./errors.js";
-import type { CompiledPlan } from "./executor/compile-plan.js";
-import { type Cursor, END, PAUSE } from "./executor/cursor.js";
-import { type CommitFailure, ExecutionState } from "./executor/state.js";
-import { refuseDangling } from "./executor/writes.js";
-import { located } from "./failures.js";
-import type { CreationColumns } from "./graph/creation-columns.js";
-import type { Statement } from "./parser/ast.js";
-import { explain, type PlanStep } from "./planner/explain.js";
-import { runtimeLimitError } from "./runtime-limits.js";
+import type { Value } from "../../storage/values/index.ts";
+import type { Counters, QueryContext } from "./context.ts";
+import { CypherError, runtimeError } from "./errors.ts";
+import type { CompiledPlan } from "./executor/compile-plan.ts";
+import { type Cursor, END, PAUSE } from "./executor/cursor.ts";
+import { type CommitFailure, ExecutionState } from "./executor/state.ts";
+import { refuseDangling } from "./executor/writes.ts";
+import { located } from "./failures.ts";
+import type { CreationColumns } from "./graph/creation-columns.ts";
+import type { Statement } from "./parser/ast.ts";
+import { explain, type PlanStep } from "./planner/explain.ts";
+import { runtimeLimitError } from "./runtime-limits.ts";
 
 /**
  * The result of `advance`.

@@ -1,6 +1,6 @@
-import { typeName, type Value, ValueError } from "../../storage/values/index.js";
-import { CypherError, runtimeError, syntaxError } from "./errors.js";
-import { canBe, describeKinds, describeType, type StaticType } from "./types.js";
+import { typeName, type Value, ValueError } from "../../storage/values/index.ts";
+import { CypherError, runtimeError, syntaxError } from "./errors.ts";
+import { canBe, describeKinds, describeType, type StaticType } from "./types.ts";
 
 /** Refuses what can never have one of the types. */
 export function expectKinds(

@@ -14,7 +14,7 @@
  * - The snapshot is never modified. The caller commits the write set's net changes.
  */
 
-export { APOC_PROCEDURES } from "./apoc/procedures.js";
+export { APOC_PROCEDURES } from "./apoc/procedures.ts";
 export type {
   Catalog,
   CatalogRow,
@@ -22,19 +22,19 @@ export type {
   CsvOptions,
   ProcedureField,
   QueryContext,
-} from "./context.js";
-export { CsvReads } from "./csv-notices.js";
-export { CypherEngine, PreparedQuery } from "./engine.js";
-export { CypherError, type ErrorKind } from "./errors.js";
-export { Execution } from "./execution.js";
-export type { CompiledPlan } from "./executor/compile-plan.js";
-export type { CreationColumns } from "./graph/creation-columns.js";
-export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.js";
-export type { SavedWriteSet } from "./graph/saved-write-set.js";
-export { WriteSet } from "./graph/write-set.js";
-export type { Notice } from "./notices.js";
-export { RULE_NAMES, type RuleName } from "./optimizer/optimize.js";
-export type { SchemaCommand, TypeName, UserArgument, UserCommand } from "./parser/ast.js";
-export type { PlanStep } from "./planner/explain.js";
-export type { Procedure } from "./procedure.js";
-export { runtimeLimitError } from "./runtime-limits.js";
+} from "./context.ts";
+export { CsvReads } from "./csv-notices.ts";
+export { CypherEngine, PreparedQuery } from "./engine.ts";
+export { CypherError, type ErrorKind } from "./errors.ts";
+export { Execution } from "./execution.ts";
+export type { CompiledPlan } from "./executor/compile-plan.ts";
+export type { CreationColumns } from "./graph/creation-columns.ts";
+export type { EdgeEntry, Entries, NodeEntry } from "./graph/entries.ts";
+export type { SavedWriteSet } from "./graph/saved-write-set.ts";
+export { WriteSet } from "./graph/write-set.ts";
+export type { Notice } from "./notices.ts";
+export { RULE_NAMES, type RuleName } from "./optimizer/optimize.ts";
+export type { SchemaCommand, TypeName, UserArgument, UserCommand } from "./parser/ast.ts";
+export type { PlanStep } from "./planner/explain.ts";
+export type { Procedure } from "./procedure.ts";
+export { runtimeLimitError } from "./runtime-limits.ts";

@@ -1,7 +1,7 @@
-import type { QuerySource } from "../../storage/graph-source.js";
-import { CYPHER_LIMITS } from "./limits.js";
-import { nearest } from "./nearest.js";
-import type { Notice } from "./notices.js";
+import type { QuerySource } from "../../storage/graph-source.ts";
+import { CYPHER_LIMITS } from "./limits.ts";
+import { nearest } from "./nearest.ts";
+import type { Notice } from "./notices.ts";
 
 /**
  * Checks whether the labels, relationship types and property keys in a query exist in the graph,

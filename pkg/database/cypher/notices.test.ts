@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../test/support/cypher/session.js";
-import { CypherEngine, WriteSet } from "./index.js";
+import { Session } from "../../../test/support/cypher/session.ts";
+import { CypherEngine, WriteSet } from "./index.ts";
 
 const session = new Session(new CypherEngine());
 session.run("CREATE (:A {name: 'x'})-[:T]->(:B)");

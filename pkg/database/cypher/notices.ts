@@ -1,4 +1,4 @@
-import { positionOf, type SourcePosition } from "./errors.js";
+import { positionOf, type SourcePosition } from "./errors.ts";
 import type {
   Clause,
   ClauseOf,
@@ -7,7 +7,7 @@ import type {
   PathPattern,
   Query,
   SingleQuery,
-} from "./parser/ast.js";
+} from "./parser/ast.ts";
 
 /** A warning about a likely mistake in a query. The query still runs. */
 export interface Notice {

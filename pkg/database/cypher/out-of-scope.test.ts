@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { CypherEngine } from "./index.js";
+import { CypherEngine } from "./index.ts";
 
 const engine = new CypherEngine();
 

@@ -1,6 +1,6 @@
 /** Parts of Neo4j that this server does not have. Their errors say so, and suggest no misspelling. */
 
-import { type CypherError, syntaxError } from "./errors.js";
+import { type CypherError, syntaxError } from "./errors.ts";
 
 export const ONE_DATABASE =
   "this server has one graph database, neo4j; several databases are not supported";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { having, rows } from "../../../test/support/cypher/results.js";
-import { measure, sampleGraph, withoutRules } from "../../../test/support/cypher/work.js";
-import { runsOf } from "../../../test/support/lane-sampling.js";
-import { type SeededRandom, seededRandom } from "../../simulation/index.js";
+import { having, rows } from "../../../test/support/cypher/results.ts";
+import { measure, sampleGraph, withoutRules } from "../../../test/support/cypher/work.ts";
+import { runsOf } from "../../../test/support/lane-sampling.ts";
+import { type SeededRandom, seededRandom } from "../../simulation/index.ts";
 
 const ENDS = "MATCH (a:G {id: 0}), (b:G {id: 35})";
 const OPEN = "all(r IN relationships(p) WHERE r.open)";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { having, rows } from "../../../test/support/cypher/results.js";
+import { having, rows } from "../../../test/support/cypher/results.ts";
 
 /** Two routes from a to d: one relationship, and three through b and c. */
 const ROUTES = `CREATE (a:S {n: 'a'})-[:R {w: 9}]->(d:S {n: 'd'}),

@@ -1,10 +1,10 @@
-import type { Statistics } from "../../storage/keyed-graph.js";
-import type { Binder } from "./binder/binder.js";
-import { type CompiledPlan, compilePlan } from "./executor/compile-plan.js";
-import { optimize, type RuleName } from "./optimizer/optimize.js";
-import { CostModel } from "./planner/cost-model.js";
-import type { Pipeline } from "./planner/plan.js";
-import { contains } from "./planner/traversal.js";
+import type { Statistics } from "../../storage/keyed-graph.ts";
+import type { Binder } from "./binder/binder.ts";
+import { type CompiledPlan, compilePlan } from "./executor/compile-plan.ts";
+import { optimize, type RuleName } from "./optimizer/optimize.ts";
+import { CostModel } from "./planner/cost-model.ts";
+import type { Pipeline } from "./planner/plan.ts";
+import { contains } from "./planner/traversal.ts";
 
 /** After its first executions, a plan's statistics are compared only this often. */
 const CHECK_EVERY = 16;

@@ -1,8 +1,8 @@
-import { float, kindOf, type Value } from "../../storage/values/index.js";
-import { TEMPORAL_KINDS } from "../../storage/values/value.js";
-import type { ProcedureField } from "./context.js";
-import { runtimeError } from "./errors.js";
-import { canBe, type StaticType, typeOfValue } from "./types.js";
+import { float, kindOf, type Value } from "../../storage/values/index.ts";
+import { TEMPORAL_KINDS } from "../../storage/values/value.ts";
+import type { ProcedureField } from "./context.ts";
+import { runtimeError } from "./errors.ts";
+import { canBe, type StaticType, typeOfValue } from "./types.ts";
 
 const KINDS: Readonly<Record<string, readonly StaticType["kind"][]>> = {
   BOOLEAN: ["boolean"],

@@ -1,6 +1,6 @@
-import type { Value } from "../../storage/values/index.js";
-import type { Counters, ProcedureField, QueryContext } from "./context.js";
-import type { ExecutionState } from "./executor/state.js";
+import type { Value } from "../../storage/values/index.ts";
+import type { Counters, ProcedureField, QueryContext } from "./context.ts";
+import type { ExecutionState } from "./executor/state.ts";
 
 /** A procedure for `CALL name(…) YIELD …`. Names are found without regard to case. */
 export interface Procedure {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { having, rows } from "../../../test/support/cypher/results.js";
-import { Session } from "../../../test/support/cypher/session.js";
-import type { Value } from "../../storage/values/index.js";
-import { type CsvOptions, CypherEngine, CypherError } from "./index.js";
+import { having, rows } from "../../../test/support/cypher/results.ts";
+import { Session } from "../../../test/support/cypher/session.ts";
+import type { Value } from "../../storage/values/index.ts";
+import { type CsvOptions, CypherEngine, CypherError } from "./index.ts";
 
 const engine = new CypherEngine();
 

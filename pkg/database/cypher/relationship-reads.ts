@@ -1,4 +1,4 @@
-import type { Query } from "./parser/ast.js";
+import type { Query } from "./parser/ast.ts";
 
 /** A DELETE reads the relationships of its nodes, and the others may read anything. */
 const READING_KINDS: readonly unknown[] = ["delete", "procedure", "show"];

@@ -1,5 +1,5 @@
 import { constants } from "node:buffer";
-import { type CypherError, runtimeError } from "./errors.js";
+import { type CypherError, runtimeError } from "./errors.ts";
 
 const STRING_TOO_LONG = `A string is too long: the limit is ${constants.MAX_STRING_LENGTH} UTF-16 code units`;
 

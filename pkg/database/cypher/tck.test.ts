@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { requires } from "../../../test/harness/prerequisites.js";
+import { requires } from "../../../test/harness/prerequisites.ts";
 import {
   inProcess,
   readScenarios,
   runScenario,
-} from "../../../test/support/cypher/tck-scenarios.js";
-import { CACHES } from "../../../test/support/cypher/test-graph.js";
-import { scaled } from "../../../test/support/lane-sampling.js";
+} from "../../../test/support/cypher/tck-scenarios.ts";
+import { CACHES } from "../../../test/support/cypher/test-graph.ts";
+import { scaled } from "../../../test/support/lane-sampling.ts";
 
 /** A ratchet: raise it as more scenarios pass, and never lower it. */
 const PASSING_MIN = 3_897;

@@ -1,4 +1,4 @@
-import { kindOf, type Value, type ValueKind } from "../../storage/values/index.js";
+import { kindOf, type Value, type ValueKind } from "../../storage/values/index.ts";
 
 /** What is known of a value before the query runs. `number` is an INTEGER or a FLOAT. */
 export interface StaticType {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { measure, sampleGraph, withoutRules } from "../../../test/support/cypher/work.js";
+import { measure, sampleGraph, withoutRules } from "../../../test/support/cypher/work.ts";
 
 const session = sampleGraph(500);
 

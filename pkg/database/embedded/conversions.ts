@@ -1,21 +1,21 @@
 /** Converts between the JavaScript values of `Graph` and the forms that the database uses. */
 
-import { isPlainObject } from "../../base/built-ins.js";
-import type { JsonObject } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
+import { isPlainObject } from "../../base/built-ins.ts";
+import type { JsonObject } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
 import type {
   GraphEdge,
   GraphNode,
   NodeQuery,
   PropertyRange,
   PropertyValue,
-} from "../../storage/index.js";
-import type { ValueMap } from "../../storage/values/index.js";
-import { copyIfStored, fromPlain } from "../../storage/values/plain.js";
-import { storedName, toStoredMap } from "../../storage/values/stored.js";
-import { withStoredNames } from "../../storage/values/stored-names.js";
-import { isReadOnlyRequest } from "../service/access-mode.js";
-import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.js";
+} from "../../storage/index.ts";
+import type { ValueMap } from "../../storage/values/index.ts";
+import { copyIfStored, fromPlain } from "../../storage/values/plain.ts";
+import { storedName, toStoredMap } from "../../storage/values/stored.ts";
+import { withStoredNames } from "../../storage/values/stored-names.ts";
+import { isReadOnlyRequest } from "../service/access-mode.ts";
+import type { Queries, QueryTransaction, TransactionOptions } from "../session/index.ts";
 import type {
   Condition,
   FindQuery,
@@ -25,11 +25,11 @@ import type {
   PlainProperties,
   QueryOptions,
   WithPlainProperties,
-} from "./graph-types.js";
-import type { Checked } from "./options.js";
-import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.js";
+} from "./graph-types.ts";
+import type { Checked } from "./options.ts";
+import { fieldsOf, type PlainRecord, toRecords } from "./plain-rows.ts";
 
-export * from "./options.js";
+export * from "./options.ts";
 export { toRecords };
 
 export const EXACT = { kind: "json", jsonFormat: "exact" } as const;

@@ -1,9 +1,9 @@
-import { ReplicationError } from "../../replication/index.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import type { Service } from "../service/index.js";
-import { QueryError } from "../session/cypher/error.js";
-import type { Queries, QueryResult } from "../session/index.js";
-import { type Counters, type Database, databaseError, TransferError } from "../transfer/index.js";
+import { ReplicationError } from "../../replication/index.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import type { Service } from "../service/index.ts";
+import { QueryError } from "../session/cypher/error.ts";
+import type { Queries, QueryResult } from "../session/index.ts";
+import { type Counters, type Database, databaseError, TransferError } from "../transfer/index.ts";
 
 export interface EmbeddedDeps {
   readonly service: Service;

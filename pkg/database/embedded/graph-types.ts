@@ -1,8 +1,8 @@
-import type { AnyBookmark, StateReadOptions, WriteOptions } from "../../replication/replicator.js";
-import type { GraphEdge, GraphNode, Operation, Properties } from "../../storage/index.js";
-import type { Plain } from "../../storage/values/index.js";
-import type { Summary } from "../session/index.js";
-import type { PlainRecord } from "./plain-rows.js";
+import type { AnyBookmark, StateReadOptions, WriteOptions } from "../../replication/replicator.ts";
+import type { GraphEdge, GraphNode, Operation, Properties } from "../../storage/index.ts";
+import type { Plain } from "../../storage/values/index.ts";
+import type { Summary } from "../session/index.ts";
+import type { PlainRecord } from "./plain-rows.ts";
 
 /** The result of a query. Each record is an object keyed by column name. */
 export interface QueryAnswer<R = PlainRecord> {

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import neo4j from "neo4j-driver";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { DateValue } from "../../storage/values/index.js";
-import { type FindQuery, type Graph, openGraph } from "./index.js";
+import { DateValue } from "../../storage/values/index.ts";
+import { type FindQuery, type Graph, openGraph } from "./index.ts";
 
 const settings = { "cluster.threads": "single" } as const;
 let folder: string;

@@ -1,8 +1,8 @@
-import { type Awaitable, andThen } from "../../base/index.js";
-import { toBookmark } from "../../replication/bookmark.js";
-import { READ_OPTIONS } from "../../replication/options/call-options.js";
-import type { Bookmark, StateReadOptions } from "../../replication/replicator.js";
-import { BaseNode, type Fence, type NodeHandleDeps } from "../../state-machine/node-handle.js";
+import { type Awaitable, andThen } from "../../base/index.ts";
+import { toBookmark } from "../../replication/bookmark.ts";
+import { READ_OPTIONS } from "../../replication/options/call-options.ts";
+import type { Bookmark, StateReadOptions } from "../../replication/replicator.ts";
+import { BaseNode, type Fence, type NodeHandleDeps } from "../../state-machine/node-handle.ts";
 import type {
   Change,
   EdgeQuery,
@@ -10,10 +10,10 @@ import type {
   GraphNode,
   Page,
   Precondition,
-} from "../../storage/index.js";
-import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.js";
-import { QueryError } from "../session/cypher/error.js";
-import type { Queries, TransactionOptions } from "../session/index.js";
+} from "../../storage/index.ts";
+import type { ReadOptions, Service, WriteOptions, WriteResult } from "../service/index.ts";
+import { QueryError } from "../session/cypher/error.ts";
+import type { Queries, TransactionOptions } from "../session/index.ts";
 import type {
   ExportOptions,
   ExportResult,
@@ -21,8 +21,8 @@ import type {
   ImportOptions,
   ImportResult,
   ImportSource,
-} from "../transfer/index.js";
-import type { EmbeddedDeps } from "./embedded-database.js";
+} from "../transfer/index.ts";
+import type { EmbeddedDeps } from "./embedded-database.ts";
 import type {
   ChangesOptions,
   FindQuery,
@@ -34,9 +34,9 @@ import type {
   QueryAnswer,
   QueryOptions,
   Transaction,
-} from "./graph-types.js";
-import type { Checked } from "./options.js";
-import type { PlainRecord } from "./plain-rows.js";
+} from "./graph-types.ts";
+import type { Checked } from "./options.ts";
+import type { PlainRecord } from "./plain-rows.ts";
 
 export interface GraphDeps extends NodeHandleDeps {
   readonly service: Service;
@@ -46,7 +46,7 @@ export interface GraphDeps extends NodeHandleDeps {
   readonly httpUrl?: string | null;
   readonly sqlUrl?: string | null;
   /** The package's entry point exports `Graph`, so this file must not import the database. */
-  readonly conversions: typeof import("./conversions.js");
+  readonly conversions: typeof import("./conversions.ts");
 }
 
 /** The methods that a leader task receives; see `whileLeader`. */
@@ -303,8 +303,8 @@ export class Graph extends BaseNode<GraphWrites> {
    */
   async import(source: ImportSource, options?: ImportOptions): Promise<ImportResult> {
     const checked = this.#deps.conversions.IMPORT_OPTIONS.check(options, this.#deps.logger);
-    const { importData } = await import("../transfer/import/import-data.js");
-    const { transferDeps } = await import("./embedded-database.js");
+    const { importData } = await import("../transfer/import/import-data.ts");
+    const { transferDeps } = await import("./embedded-database.ts");
     return importData(transferDeps(this.#deps), source, checked);
   }
 
@@ -315,8 +315,8 @@ export class Graph extends BaseNode<GraphWrites> {
   async export(target: ExportTarget, given?: ExportOptions): Promise<ExportResult> {
     const convert = this.#deps.conversions;
     const options = convert.EXPORT_OPTIONS.check(given, this.#deps.logger);
-    const { exportData } = await import("../transfer/export/export-data.js");
-    const { transferDeps } = await import("./embedded-database.js");
+    const { exportData } = await import("../transfer/export/export-data.ts");
+    const { transferDeps } = await import("./embedded-database.ts");
     const parameters = options.parameters && convert.toStored(options.parameters);
     return exportData(transferDeps(this.#deps), target, { ...options, parameters });
   }

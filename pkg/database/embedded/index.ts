@@ -7,7 +7,7 @@
  * those of the configured mode.
  */
 
-export { Graph } from "./graph.js";
+export { Graph } from "./graph.ts";
 export type {
   Condition,
   FindQuery,
@@ -17,6 +17,6 @@ export type {
   QueryAnswer,
   QueryOptions,
   Transaction,
-} from "./graph-types.js";
-export { openGraph } from "./open-graph.js";
-export type { PlainRecord } from "./plain-rows.js";
+} from "./graph-types.ts";
+export { openGraph } from "./open-graph.ts";
+export type { PlainRecord } from "./plain-rows.ts";

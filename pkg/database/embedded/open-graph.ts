@@ -1,14 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { closeAllInOrder } from "../../base/index.js";
-import { type Config, formatHostPort, loadConfig } from "../../config/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { FUNCTION, misplaced, STRING } from "../../replication/options/rules.js";
-import type { WithAnyLogger } from "../../runtime/index.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
-import { ConfigFileCheck } from "../../wiring/settings/config-file-check.js";
+import { closeAllInOrder } from "../../base/index.ts";
+import { type Config, formatHostPort, loadConfig } from "../../config/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { FUNCTION, misplaced, STRING } from "../../replication/options/rules.ts";
+import type { WithAnyLogger } from "../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import type { CreateReplicatorOptions } from "../../wiring/replicator-options.ts";
+import { ConfigFileCheck } from "../../wiring/settings/config-file-check.ts";
 import {
   type ConfigSources,
   loadSources,
@@ -17,10 +17,10 @@ import {
   type NodeSource,
   readArguments,
   warnOfUnused,
-} from "../../wiring/settings/config-sources.js";
-import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.js";
-import type { ResolverOption } from "../service/resolver-option.js";
-import { Graph } from "./graph.js";
+} from "../../wiring/settings/config-sources.ts";
+import { secretDigests, watchSecretFiles } from "../../wiring/settings/secret-files.ts";
+import type { ResolverOption } from "../service/resolver-option.ts";
+import { Graph } from "./graph.ts";
 
 export interface OpenGraphOptions extends ConfigSources, CreateReplicatorOptions, ResolverOption {
   /**
@@ -108,8 +108,8 @@ async function open(options: Arguments, afterClose: readonly (() => void)[]): Pr
     warnOfUnused(loaded, /^http\.(console|advertise_addr|trusted_proxies)/, reason, options);
   }
   // Loaded on demand: an application with its own state machine does not need the database.
-  const { startServer } = await import("../server/server.js");
-  const conversions = await import("./conversions.js");
+  const { startServer } = await import("../server/server.ts");
+  const conversions = await import("./conversions.ts");
   const digests = secretDigests(config);
   const configFile = new ConfigFileCheck(config, systemClock);
   const server = await startServer(config, logger, {

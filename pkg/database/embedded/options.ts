@@ -1,7 +1,7 @@
 /** The options of the methods of `Graph`. */
 
-import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
-import { OptionChecker, type OptionRule } from "../../replication/options/checker.js";
+import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.ts";
+import { OptionChecker, type OptionRule } from "../../replication/options/checker.ts";
 import {
   ANY,
   BOOLEAN,
@@ -12,12 +12,12 @@ import {
   OBJECT,
   oneOf,
   STRING,
-} from "../../replication/options/rules.js";
-import type { Bookmark } from "../../replication/replicator.js";
-import type { EdgeQuery } from "../../storage/index.js";
-import type { WriteOptions } from "../service/index.js";
-import type { ExportOptions, ImportOptions } from "../transfer/index.js";
-import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.js";
+} from "../../replication/options/rules.ts";
+import type { Bookmark } from "../../replication/replicator.ts";
+import type { EdgeQuery } from "../../storage/index.ts";
+import type { WriteOptions } from "../service/index.ts";
+import type { ExportOptions, ImportOptions } from "../transfer/index.ts";
+import type { ChangesOptions, FindQuery, QueryOptions } from "./graph-types.ts";
 
 /** Options whose bookmark is parsed. */
 export type Checked<Options> = Omit<Options, "after"> & { readonly after?: Bookmark | undefined };

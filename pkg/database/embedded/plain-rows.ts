@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { type Plain, toPlain } from "../../storage/values/plain.js";
-import { fromStored } from "../../storage/values/stored.js";
-import type { Batch } from "../session/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { type Plain, toPlain } from "../../storage/values/plain.ts";
+import { fromStored } from "../../storage/values/stored.ts";
+import type { Batch } from "../session/index.ts";
 
 /** A record keyed by column name. */
 export type PlainRecord = { readonly [column: string]: Plain };

@@ -1,8 +1,8 @@
-import type { FrontEndAddresses } from "../../admin/front-end-addresses.js";
-import { type Config, formatHostPort } from "../../config/index.js";
-import type { Logger } from "../../runtime/index.js";
-import type { Service } from "../service/index.js";
-import { type BoltDeps, type ListeningBolt, listenBolt } from "./listeners/listen-bolt.js";
+import type { FrontEndAddresses } from "../../admin/front-end-addresses.ts";
+import { type Config, formatHostPort } from "../../config/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { Service } from "../service/index.ts";
+import { type BoltDeps, type ListeningBolt, listenBolt } from "./listeners/listen-bolt.ts";
 
 const DEFAULT_PORT = 7687;
 

@@ -7,4 +7,4 @@
  * storage. Components close in reverse order, also after a failed start.
  */
 
-export { type RunningServer, startServer } from "./server.js";
+export { type RunningServer, startServer } from "./server.ts";

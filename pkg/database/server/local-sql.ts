@@ -1,9 +1,9 @@
-import { ReplicationError } from "../../replication/index.js";
-import type { Random } from "../../runtime/index.js";
-import type { Service } from "../service/index.js";
-import { createStatementOf } from "../session/index.js";
-import type { OpenSqlParts, Sql } from "../session/sql/index.js";
-import type { DumpOptions, SqlClient } from "../transfer/database.js";
+import { ReplicationError } from "../../replication/index.ts";
+import type { Random } from "../../runtime/index.ts";
+import type { Service } from "../service/index.ts";
+import { createStatementOf } from "../session/index.ts";
+import type { OpenSqlParts, Sql } from "../session/sql/index.ts";
+import type { DumpOptions, SqlClient } from "../transfer/database.ts";
 
 export interface LocalSqlDeps extends OpenSqlParts {
   readonly service: Service;
@@ -24,7 +24,7 @@ export class LocalSql {
   }
 
   async engine(): Promise<Sql> {
-    const { openSql } = await import("../session/sql/index.js");
+    const { openSql } = await import("../session/sql/index.ts");
     if (this.#isClosed) throw new ReplicationError("CLOSED", "this node has stopped");
     this.#engine ??= openSql(this.#deps);
     return this.#engine;
@@ -32,14 +32,14 @@ export class LocalSql {
 
   /** Opens a connection with every privilege. The caller is responsible for authorization. */
   async connect(): Promise<SqlClient> {
-    const { connectInMemory } = await import("./memory-sql-client.js");
+    const { connectInMemory } = await import("./memory-sql-client.ts");
     return connectInMemory(await this.engine(), this.#deps);
   }
 
   /** Streams the store as JSON Lines, from a snapshot that satisfies the read options. */
   async *dump({ only, ...read }: DumpOptions): AsyncGenerator<string> {
     await this.#deps.service.counts(read);
-    const { dumpLines } = await import("../transfer/export/dump.js");
+    const { dumpLines } = await import("../transfer/export/dump.ts");
     const client = await this.connect();
     try {
       yield* dumpLines(client, only, createStatementOf);

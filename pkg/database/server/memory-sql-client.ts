@@ -1,11 +1,11 @@
 import { Duplex } from "node:stream";
-import type { Random } from "../../runtime/index.js";
-import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.js";
-import { Authenticator, MEMORY_LIMITS } from "../service/index.js";
-import type { OpenSqlParts, Sql } from "../session/sql/index.js";
-import { POSTGRES_VERSION } from "../sql/index.js";
-import type { SqlClient } from "../transfer/database.js";
-import { connectSql } from "../transfer/sql-client.js";
+import type { Random } from "../../runtime/index.ts";
+import { POSTGRES_LIMITS, PostgresConnection } from "../frontend/postgres/index.ts";
+import { Authenticator, MEMORY_LIMITS } from "../service/index.ts";
+import type { OpenSqlParts, Sql } from "../session/sql/index.ts";
+import { POSTGRES_VERSION } from "../sql/index.ts";
+import type { SqlClient } from "../transfer/database.ts";
+import { connectSql } from "../transfer/sql-client.ts";
 
 type Deps = Pick<OpenSqlParts, "replicator" | "clock" | "timers" | "logger"> & {
   readonly random: Random;

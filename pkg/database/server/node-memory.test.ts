@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
-import type { Config } from "../../config/index.js";
-import { type Logger, silentLogger } from "../../runtime/index.js";
-import { memoryPlanOf } from "./node-memory.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { MemoryMonitor } from "../../admin/memory/memory-monitor.ts";
+import type { Config } from "../../config/index.ts";
+import { type Logger, silentLogger } from "../../runtime/index.ts";
+import { memoryPlanOf } from "./node-memory.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,12 +1,12 @@
-import { SERVICE_LIMITS, type ServiceLimits } from "../../admin/limits.js";
-import type { MemoryMonitor } from "../../admin/memory/memory-monitor.js";
-import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.js";
-import { RequestMemory } from "../../admin/memory/request-memory.js";
-import { ledgerBytes, type MemoryPlan, sharedByteBudget } from "../../base/index.js";
-import type { Config } from "../../config/index.js";
-import type { Logger, Metrics, RuntimeDeps } from "../../runtime/index.js";
-import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.js";
-import { areTemporaryFilesInMemory } from "../../runtime/node/temporary-files.js";
+import { SERVICE_LIMITS, type ServiceLimits } from "../../admin/limits.ts";
+import type { MemoryMonitor } from "../../admin/memory/memory-monitor.ts";
+import { monitorProcess, planOfBudget } from "../../admin/memory/process-budget.ts";
+import { RequestMemory } from "../../admin/memory/request-memory.ts";
+import { ledgerBytes, type MemoryPlan, sharedByteBudget } from "../../base/index.ts";
+import type { Config } from "../../config/index.ts";
+import type { Logger, Metrics, RuntimeDeps } from "../../runtime/index.ts";
+import { anonymousBytes, containerLimitBytes } from "../../runtime/node/process-memory.ts";
+import { areTemporaryFilesInMemory } from "../../runtime/node/temporary-files.ts";
 import {
   CALLER_SLOT,
   createSharedBudgets,
@@ -14,7 +14,7 @@ import {
   openRequestBudget,
   type SharedBudgets,
   settingsMax,
-} from "../session/memory-budgets.js";
+} from "../session/memory-budgets.ts";
 
 const LOG_INTERVAL_MS = 60_000;
 

@@ -1,40 +1,40 @@
-import { clusterDeps } from "../../admin/cluster-deps.js";
-import { FrontEndAddresses } from "../../admin/front-end-addresses.js";
-import type { ListenerDeps } from "../../admin/http/listener.js";
-import { advertised, publicUrl } from "../../admin/listeners/advertised.js";
-import { authenticationOf, reloadTokens } from "../../admin/listeners/authentication.js";
+import { clusterDeps } from "../../admin/cluster-deps.ts";
+import { FrontEndAddresses } from "../../admin/front-end-addresses.ts";
+import type { ListenerDeps } from "../../admin/http/listener.ts";
+import { advertised, publicUrl } from "../../admin/listeners/advertised.ts";
+import { authenticationOf, reloadTokens } from "../../admin/listeners/authentication.ts";
 import {
   type ClientTls,
   checkClientTls,
   clientTlsOf,
   renewedClientTls,
-} from "../../admin/listeners/client-tls.js";
-import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.js";
-import type { Monitoring } from "../../admin/monitoring/monitoring.js";
-import { closeAllInOrder, type NodeId, once } from "../../base/index.js";
-import { type Config, formatHostPort } from "../../config/index.js";
-import { recordStartFailure } from "../../data-dir/start-failure.js";
-import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
+} from "../../admin/listeners/client-tls.ts";
+import { type HttpListener, listenAdmin, listenHttp } from "../../admin/listeners/listen-http.ts";
+import type { Monitoring } from "../../admin/monitoring/monitoring.ts";
+import { closeAllInOrder, type NodeId, once } from "../../base/index.ts";
+import { type Config, formatHostPort } from "../../config/index.ts";
+import { recordStartFailure } from "../../data-dir/start-failure.ts";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.ts";
 import {
   type ProblemSource,
   reportStateProblems,
-} from "../../replication/client/state-problems.js";
-import { type Logger, noMetrics } from "../../runtime/index.js";
-import { setProcessMemoryPlan } from "../../runtime/node/process-memory.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { toPeerCredentials } from "../../wiring/modes/node-setup.js";
-import type { CreateReplicatorOptions } from "../../wiring/replicator-options.js";
-import { nodeFilesOf } from "../../wiring/restore/saved-snapshot.js";
-import { createService, type Service } from "../service/index.js";
-import type { ResolverOption } from "../service/resolver-option.js";
-import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.js";
-import { TransactionManager } from "../txn/index.js";
-import { type PreparedNode, prepareNode } from "../wiring/prepare-node.js";
-import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.js";
-import { listenSql } from "./listeners/listen-sql.js";
-import { LocalSql } from "./local-sql.js";
-import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.js";
+} from "../../replication/client/state-problems.ts";
+import { type Logger, noMetrics } from "../../runtime/index.ts";
+import { setProcessMemoryPlan } from "../../runtime/node/process-memory.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { toPeerCredentials } from "../../wiring/modes/node-setup.ts";
+import type { CreateReplicatorOptions } from "../../wiring/replicator-options.ts";
+import { nodeFilesOf } from "../../wiring/restore/saved-snapshot.ts";
+import { createService, type Service } from "../service/index.ts";
+import type { ResolverOption } from "../service/resolver-option.ts";
+import { createQueryPool, openQueries, type Queries, type QueryPool } from "../session/index.ts";
+import { TransactionManager } from "../txn/index.ts";
+import { type PreparedNode, prepareNode } from "../wiring/prepare-node.ts";
+import { type BoltOptions, isBoltRequired, startBolt } from "./bolt.ts";
+import { listenSql } from "./listeners/listen-sql.ts";
+import { LocalSql } from "./local-sql.ts";
+import { memoryPlanOf, NodeMemory, type NodeMemoryDeps } from "./node-memory.ts";
 
 const LISTENERS = ["bolt", "sql", "http", "admin"] as const;
 
@@ -181,10 +181,10 @@ interface Components extends Pick<PreparedNode, "replicator" | "storage"> {
 
 async function monitoringOf({ http, admin }: Config): Promise<Monitoring | null> {
   if (!http.enabled && admin === undefined) return null;
-  return new (await import("../../admin/monitoring/monitoring.js")).Monitoring();
+  return new (await import("../../admin/monitoring/monitoring.ts")).Monitoring();
 }
 
-const loadHttp = () => import("../frontend/http/index.js");
+const loadHttp = () => import("../frontend/http/index.ts");
 
 /** @param opened - receives a closer for each component; they run in reverse order */
 async function openComponents(

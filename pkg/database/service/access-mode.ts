@@ -1,5 +1,5 @@
-import { invalid } from "../../admin/invalid-field.js";
-import { ReplicationError } from "../../replication/index.js";
+import { invalid } from "../../admin/invalid-field.ts";
+import { ReplicationError } from "../../replication/index.ts";
 
 /**
  * Parses the access mode and impersonation fields of a request. Field names match

@@ -1,6 +1,6 @@
-import { ANONYMOUS, type AuditEntry, type AuditLog, EMBEDDER } from "../../admin/auth/audit-log.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { SignalListener } from "../txn/index.js";
+import { ANONYMOUS, type AuditEntry, type AuditLog, EMBEDDER } from "../../admin/auth/audit-log.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { SignalListener } from "../txn/index.ts";
 
 const CODES = { not_found: "NOT_FOUND", forbidden: "FORBIDDEN" } as const;
 

@@ -1,19 +1,19 @@
 import { setMaxListeners } from "node:events";
-import type { ServiceLimits } from "../../admin/limits.js";
-import type { OutputMemory } from "../../admin/memory/output-memory.js";
-import type { LogIndex, Position } from "../../base/index.js";
-import type { IdleStreams } from "../../replication/client/idle-streams.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import type { Change, GraphReader } from "../../storage/index.js";
-import type { ChangesRequest } from "./service.js";
+import type { ServiceLimits } from "../../admin/limits.ts";
+import type { OutputMemory } from "../../admin/memory/output-memory.ts";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { IdleStreams } from "../../replication/client/idle-streams.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import type { Change, GraphReader } from "../../storage/index.ts";
+import type { ChangesRequest } from "./service.ts";
 import {
   type BatchRead,
   type ChangeEncoding,
   type EncodedBatch,
   lastPosition,
   SharedBatches,
-} from "./shared-batches.js";
+} from "./shared-batches.ts";
 
 type ReadBatch<Batch> = (
   after: LogIndex | Position,

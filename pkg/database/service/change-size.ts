@@ -1,12 +1,12 @@
-import type { RequestMemory } from "../../admin/memory/request-memory.js";
-import { NO_POSITION } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { Timers } from "../../runtime/index.js";
-import { writtenKey } from "../../storage/graph/command-keys.js";
-import { isCreation } from "../../storage/graph/creations.js";
-import type { Operation } from "../../storage/index.js";
-import { STORAGE_LIMITS } from "../../storage/limits.js";
-import type { ServiceStorage } from "./service-storage.js";
+import type { RequestMemory } from "../../admin/memory/request-memory.ts";
+import { NO_POSITION } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { writtenKey } from "../../storage/graph/command-keys.ts";
+import { isCreation } from "../../storage/graph/creations.ts";
+import type { Operation } from "../../storage/index.ts";
+import { STORAGE_LIMITS } from "../../storage/limits.ts";
+import type { ServiceStorage } from "./service-storage.ts";
 
 /** Fewer entities cannot exceed `changedCharsMax`, even with images of the maximum size. */
 const ENTITIES_MIN = Math.floor(

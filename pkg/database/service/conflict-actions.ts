@@ -1,11 +1,11 @@
-import type { JsonValue } from "../../base/index.js";
-import { lookUpConflict } from "../../replication/client/conflict-lookup.js";
-import type { Replicator } from "../../replication/index.js";
-import { isFeatureEnabled } from "../../storage/apply/format-level.js";
-import { invalid } from "../../storage/graph/validate.js";
-import { withEntities } from "./conflict-entities.js";
-import { type ConflictStorage, toConflictId, toResolution } from "./conflict-resolutions.js";
-import type { AdminActions } from "./service.js";
+import type { JsonValue } from "../../base/index.ts";
+import { lookUpConflict } from "../../replication/client/conflict-lookup.ts";
+import type { Replicator } from "../../replication/index.ts";
+import { isFeatureEnabled } from "../../storage/apply/format-level.ts";
+import { invalid } from "../../storage/graph/validate.ts";
+import { withEntities } from "./conflict-entities.ts";
+import { type ConflictStorage, toConflictId, toResolution } from "./conflict-resolutions.ts";
+import type { AdminActions } from "./service.ts";
 
 type Args = { readonly [name: string]: JsonValue };
 

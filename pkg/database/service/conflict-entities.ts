@@ -3,12 +3,12 @@ import {
   captionKey,
   type EdgeSummary,
   type NodeSummary,
-} from "../../base/caption.js";
-import { type JsonValue, NO_POSITION } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { Conflict } from "../../storage/crdt/conflicts/conflict.js";
-import { own } from "../../storage/crdt/merge/write-change.js";
-import type { ConflictReads, GraphEdge, GraphNode, GraphReader } from "../../storage/index.js";
+} from "../../base/caption.ts";
+import { type JsonValue, NO_POSITION } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { Conflict } from "../../storage/crdt/conflicts/conflict.ts";
+import { own } from "../../storage/crdt/merge/write-change.ts";
+import type { ConflictReads, GraphEdge, GraphNode, GraphReader } from "../../storage/index.ts";
 
 type Reader = Pick<GraphReader, "getNode" | "getEdge"> & Pick<ConflictReads, "deletedNode">;
 type Content = Partial<Pick<GraphNode, "labels" | "properties">>;

@@ -1,5 +1,5 @@
-import type { Metrics } from "../../runtime/index.js";
-import type { ConflictReads } from "../../storage/index.js";
+import type { Metrics } from "../../runtime/index.ts";
+import type { ConflictReads } from "../../storage/index.ts";
 
 /** Counts the conflicts between regions that this node has detected since startup. */
 export class ConflictMetrics {

@@ -1,15 +1,15 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 import {
   isUnnamedLoser,
   keepSoleLoser,
   scopeOf,
-} from "../../replication/client/conflict-lookup.js";
-import type { Command, Replicator } from "../../replication/index.js";
-import { encodeResolution } from "../../storage/crdt/codec/region-commands.js";
-import { invalid } from "../../storage/graph/validate.js";
-import type { Choice, ConflictReads } from "../../storage/index.js";
-import { toRequestId } from "./request-id.js";
-import type { ServiceStorage } from "./service-storage.js";
+} from "../../replication/client/conflict-lookup.ts";
+import type { Command, Replicator } from "../../replication/index.ts";
+import { encodeResolution } from "../../storage/crdt/codec/region-commands.ts";
+import { invalid } from "../../storage/graph/validate.ts";
+import type { Choice, ConflictReads } from "../../storage/index.ts";
+import { toRequestId } from "./request-id.ts";
+import type { ServiceStorage } from "./service-storage.ts";
 
 export type ResolutionArgs = { readonly [name: string]: JsonValue };
 export type ConflictStorage = ServiceStorage & ConflictReads;

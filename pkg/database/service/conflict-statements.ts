@@ -1,18 +1,18 @@
-import type { AuditLog, Origin } from "../../admin/auth/audit-log.js";
-import type { Authenticator } from "../../admin/auth/authentication.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import { stringifyJson } from "../../base/index.js";
-import { type Receipt, ReplicationError, type Replicator } from "../../replication/index.js";
-import type { WriteOptions } from "../../replication/replicator.js";
-import type { Conflict } from "../../storage/crdt/conflicts/conflict.js";
-import { noOpenConflict } from "../../storage/crdt/conflicts/open-conflicts.js";
+import type { AuditLog, Origin } from "../../admin/auth/audit-log.ts";
+import type { Authenticator } from "../../admin/auth/authentication.ts";
+import type { Principal } from "../../admin/auth/principal.ts";
+import { stringifyJson } from "../../base/index.ts";
+import { type Receipt, ReplicationError, type Replicator } from "../../replication/index.ts";
+import type { WriteOptions } from "../../replication/replicator.ts";
+import type { Conflict } from "../../storage/crdt/conflicts/conflict.ts";
+import { noOpenConflict } from "../../storage/crdt/conflicts/open-conflicts.ts";
 import {
   type ConflictStorage,
   type ResolutionArgs,
   toConflictId,
   toResolution,
-} from "./conflict-resolutions.js";
-import { findOutcome } from "./request-id.js";
+} from "./conflict-resolutions.ts";
+import { findOutcome } from "./request-id.ts";
 
 /** The program that embeds the database has no principal, and is an administrator. */
 export interface ConflictCaller {

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { createTestService } from "../../../test/support/service.js";
-import { parseRegionId, type RegionId } from "../../base/index.js";
-import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
-import { encodeRegionOperation, openRegionStorage } from "../../storage/index.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { createTestService } from "../../../test/support/service.ts";
+import { parseRegionId, type RegionId } from "../../base/index.ts";
+import { prometheusMetrics, systemRandom } from "../../runtime/node/index.ts";
+import { encodeRegionOperation, openRegionStorage } from "../../storage/index.ts";
 
 const [EU, US] = ["eu", "us"].map((name) => parseRegionId(name)) as [RegionId, RegionId];
 const close: (() => unknown)[] = [];

@@ -1,38 +1,38 @@
-import type { VerifyReport } from "../../admin/admin-api.js";
-import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-service.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import { invalid } from "../../admin/invalid-field.js";
-import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.js";
-import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.js";
-import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
-import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.js";
-import { startCountdown } from "../../replication/client/countdown.js";
-import { FloorGate } from "../../replication/client/floor-gate.js";
-import { IdleStreams } from "../../replication/client/idle-streams.js";
+import type { VerifyReport } from "../../admin/admin-api.ts";
+import { type AdminServiceDeps, NodeAdminService } from "../../admin/admin-service.ts";
+import type { Principal } from "../../admin/auth/principal.ts";
+import { invalid } from "../../admin/invalid-field.ts";
+import { BudgetQueue, type Release } from "../../admin/memory/budget-queue.ts";
+import { byteBudget, type JsonValue, NO_POSITION, type Position } from "../../base/index.ts";
+import { parseBookmark, toBookmark } from "../../replication/bookmark.ts";
+import { CallQueue, type HoldQueue } from "../../replication/client/call-queue.ts";
+import { startCountdown } from "../../replication/client/countdown.ts";
+import { FloorGate } from "../../replication/client/floor-gate.ts";
+import { IdleStreams } from "../../replication/client/idle-streams.ts";
 import {
   type Command,
   READ_LEVELS,
   type ReadLevel,
   type Receipt,
   ReplicationError,
-} from "../../replication/index.js";
-import type { AdminAction } from "../../replication/requests.js";
-import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.js";
-import type { Random } from "../../runtime/index.js";
-import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import { CLAIM_MARKER } from "../../storage/apply/claim-marker.js";
-import { LEVEL_FLOOR } from "../../storage/apply/format-level.js";
-import { edgeKey, nodeKey } from "../../storage/graph/command-keys.js";
-import { CommandSizeError } from "../../storage/graph/command-size-error.js";
+} from "../../replication/index.ts";
+import type { AdminAction } from "../../replication/requests.ts";
+import { UNDER_ENTITY_LOCKS } from "../../replication/write-routing.ts";
+import type { Random } from "../../runtime/index.ts";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.ts";
+import { CLAIM_MARKER } from "../../storage/apply/claim-marker.ts";
+import { LEVEL_FLOOR } from "../../storage/apply/format-level.ts";
+import { edgeKey, nodeKey } from "../../storage/graph/command-keys.ts";
+import { CommandSizeError } from "../../storage/graph/command-size-error.ts";
 import {
   encodePackedOperations,
   encodeValidated,
   type Form,
-} from "../../storage/graph/commands.js";
-import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.js";
-import { mayHaveFloats } from "../../storage/graph/packed-operations.js";
-import { readAtBookmark } from "../../storage/graph/queries.js";
-import { validateOperations } from "../../storage/graph/validate.js";
+} from "../../storage/graph/commands.ts";
+import { type CreationBatch, encodeCreations } from "../../storage/graph/creation-batch.ts";
+import { mayHaveFloats } from "../../storage/graph/packed-operations.ts";
+import { readAtBookmark } from "../../storage/graph/queries.ts";
+import { validateOperations } from "../../storage/graph/validate.ts";
 import type {
   ConflictReads,
   EdgeQuery,
@@ -40,18 +40,18 @@ import type {
   Operation,
   OperationResult,
   RowCommand,
-} from "../../storage/index.js";
-import { encodeRows } from "../../storage/tables/row-command.js";
-import type { TransactionManager } from "../txn/index.js";
-import { auditSignals } from "./audit-signals.js";
-import { ChangeFeed } from "./change-feed.js";
-import { checkChangeMemory, checkChangeSize } from "./change-size.js";
-import { conflictActions } from "./conflict-actions.js";
-import { ConflictMetrics } from "./conflict-metrics.js";
-import { ConflictStatements } from "./conflict-statements.js";
-import { type KeptTypes, KeptTypesMark } from "./kept-types-mark.js";
-import { normalizeOperations } from "./normalize-operations.js";
-import { refusingArchived, toRequestId } from "./request-id.js";
+} from "../../storage/index.ts";
+import { encodeRows } from "../../storage/tables/row-command.ts";
+import type { TransactionManager } from "../txn/index.ts";
+import { auditSignals } from "./audit-signals.ts";
+import { ChangeFeed } from "./change-feed.ts";
+import { checkChangeMemory, checkChangeSize } from "./change-size.ts";
+import { conflictActions } from "./conflict-actions.ts";
+import { ConflictMetrics } from "./conflict-metrics.ts";
+import { ConflictStatements } from "./conflict-statements.ts";
+import { type KeptTypes, KeptTypesMark } from "./kept-types-mark.ts";
+import { normalizeOperations } from "./normalize-operations.ts";
+import { refusingArchived, toRequestId } from "./request-id.ts";
 import type {
   AdminActions,
   ChangesRequest,
@@ -61,16 +61,16 @@ import type {
   Service,
   WriteOptions,
   WriteResult,
-} from "./service.js";
-import type { ServiceStorage } from "./service-storage.js";
-import type { ChangeEncoding } from "./shared-batches.js";
-import { AuditedUserTransaction } from "./users/audited-transaction.js";
-import { UserDirectory } from "./users/user-directory.js";
+} from "./service.ts";
+import type { ServiceStorage } from "./service-storage.ts";
+import type { ChangeEncoding } from "./shared-batches.ts";
+import { AuditedUserTransaction } from "./users/audited-transaction.ts";
+import { UserDirectory } from "./users/user-directory.ts";
 import type {
   UserTransaction,
   UserTransactionDeps,
   UserTransactionOptions,
-} from "./users/user-transaction.js";
+} from "./users/user-transaction.ts";
 import {
   changesMuch,
   countChanges,
@@ -78,7 +78,7 @@ import {
   listBytesOf,
   planWrite,
   type SizedCommand,
-} from "./write-memory.js";
+} from "./write-memory.ts";
 
 export interface ServiceDeps extends AdminServiceDeps {
   readonly storage: ServiceStorage;

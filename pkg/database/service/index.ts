@@ -18,7 +18,7 @@ export {
   type Credentials,
   parsePasswordPolicy,
   parseTokens,
-} from "../../admin/auth/authentication.js";
+} from "../../admin/auth/authentication.ts";
 export {
   accessError,
   mayWrite,
@@ -26,28 +26,28 @@ export {
   type Principal,
   ROLES,
   rolesOf,
-} from "../../admin/auth/principal.js";
-export type { ScramChallenge } from "../../admin/auth/scram.js";
-export { SERVICE_LIMITS } from "../../admin/limits.js";
-export { checkWorkerHeap, reserveHeap } from "../../admin/listeners/heap-admission.js";
-export { peerOf } from "../../admin/listeners/peer.js";
-export { MEMORY_LIMITS } from "../../admin/memory/limits.js";
+} from "../../admin/auth/principal.ts";
+export type { ScramChallenge } from "../../admin/auth/scram.ts";
+export { SERVICE_LIMITS } from "../../admin/limits.ts";
+export { checkWorkerHeap, reserveHeap } from "../../admin/listeners/heap-admission.ts";
+export { peerOf } from "../../admin/listeners/peer.ts";
+export { MEMORY_LIMITS } from "../../admin/memory/limits.ts";
 export {
   executionBytes,
   isLargeRequest,
   type RequestMemory,
   type RequestSize,
-} from "../../admin/memory/request-memory.js";
-export { Reservation } from "../../admin/memory/reservation.js";
-export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.js";
-export type { MemberCalls } from "../../replication/index.js";
+} from "../../admin/memory/request-memory.ts";
+export { Reservation } from "../../admin/memory/reservation.ts";
+export { latestBookmark, parseBookmark, toBookmark } from "../../replication/bookmark.ts";
+export type { MemberCalls } from "../../replication/index.ts";
 export {
   type ErrorCode,
   type Health,
   type Receipt,
   ReplicationError,
-} from "../../replication/index.js";
-export type { Conflict } from "../../storage/crdt/conflicts/conflict.js";
+} from "../../replication/index.ts";
+export type { Conflict } from "../../storage/crdt/conflicts/conflict.ts";
 export type {
   Change,
   GraphEdge,
@@ -56,13 +56,13 @@ export type {
   Precondition,
   PropertyRange,
   PropertyValue,
-} from "../../storage/index.js";
-export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../storage/index.js";
-export { isReadOnlyRequest } from "./access-mode.js";
-export type { PendingResolution } from "./conflict-statements.js";
-export { createService } from "./create-service.js";
-export { type FindRequest, findOutcome, refusingArchived } from "./request-id.js";
-export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.js";
-export type { EncodedBatch } from "./shared-batches.js";
-export type { UserRequest } from "./users/user-request.js";
-export type { UserInfo, UserTransaction } from "./users/user-transaction.js";
+} from "../../storage/index.ts";
+export { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../storage/index.ts";
+export { isReadOnlyRequest } from "./access-mode.ts";
+export type { PendingResolution } from "./conflict-statements.ts";
+export { createService } from "./create-service.ts";
+export { type FindRequest, findOutcome, refusingArchived } from "./request-id.ts";
+export type { ReadOptions, ReadResult, Service, WriteOptions, WriteResult } from "./service.ts";
+export type { EncodedBatch } from "./shared-batches.ts";
+export type { UserRequest } from "./users/user-request.ts";
+export type { UserInfo, UserTransaction } from "./users/user-transaction.ts";

@@ -1,7 +1,7 @@
-import type { FormatInfo } from "../../replication/ports/format-level.js";
-import { isFeatureEnabled } from "../../storage/apply/format-level.js";
-import type { KeptTypes } from "../../storage/apply/request-checksum.js";
-import type { WriteOptions } from "./service.js";
+import type { FormatInfo } from "../../replication/ports/format-level.ts";
+import { isFeatureEnabled } from "../../storage/apply/format-level.ts";
+import type { KeptTypes } from "../../storage/apply/request-checksum.ts";
+import type { WriteOptions } from "./service.ts";
 
 export type { KeptTypes };
 

@@ -1,9 +1,9 @@
-import { invalid } from "../../admin/invalid-field.js";
-import { parseRequestId, type RequestId } from "../../base/index.js";
-import { roundId } from "../../replication/attempt.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Clock } from "../../runtime/index.js";
-import type { CachedRequest } from "../../storage/index.js";
+import { invalid } from "../../admin/invalid-field.ts";
+import { parseRequestId, type RequestId } from "../../base/index.ts";
+import { roundId } from "../../replication/attempt.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { CachedRequest } from "../../storage/index.ts";
 
 /** @throws ReplicationError `INVALID` if the string is not a valid request id */
 export function toRequestId(text: string | undefined): RequestId | undefined {

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
-import { RequestMemory } from "../../admin/memory/request-memory.js";
-import { Reservation } from "../../admin/memory/reservation.js";
-import { byteBudget } from "../../base/index.js";
-import { planMemory } from "../../base/memory-plan.js";
-import type { Operation } from "../../storage/index.js";
-import { checkChangeMemory } from "./change-size.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import { MEMORY_LIMITS } from "../../admin/memory/limits.ts";
+import { RequestMemory } from "../../admin/memory/request-memory.ts";
+import { Reservation } from "../../admin/memory/reservation.ts";
+import { byteBudget } from "../../base/index.ts";
+import { planMemory } from "../../base/memory-plan.ts";
+import type { Operation } from "../../storage/index.ts";
+import { checkChangeMemory } from "./change-size.ts";
 
 const MIB = 1024 * 1024;
 

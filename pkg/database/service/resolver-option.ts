@@ -1,4 +1,4 @@
-import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.js";
+import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.ts";
 
 export interface ResolverOption {
   /**

@@ -1,6 +1,6 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { Digest, StateMachine } from "../../replication/ports/index.js";
-import type { CachedRequest, ConflictReads, GraphReader, User } from "../../storage/index.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { Digest, StateMachine } from "../../replication/ports/index.ts";
+import type { CachedRequest, ConflictReads, GraphReader, User } from "../../storage/index.ts";
 
 /** The storage methods that the service uses: reads, log positions, digests and snapshots. */
 export type ServiceStorage = GraphReader &

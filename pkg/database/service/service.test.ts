@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import { createTestService } from "../../../test/support/service.js";
-import { parseTokens, SecretDigest } from "../../admin/auth/authentication.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import { SERVICE_LIMITS } from "../../admin/limits.js";
-import { type NodeId, toLogIndex, toTerm } from "../../base/index.js";
-import { parseBookmark, toBookmark } from "../../replication/bookmark.js";
-import { problem } from "../../replication/catalogue.js";
-import { ReplicationError } from "../../replication/index.js";
-import { prometheusMetrics, systemRandom } from "../../runtime/node/index.js";
-import { parseTimeoutMs } from "./timeout.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import { createTestService } from "../../../test/support/service.ts";
+import { parseTokens, SecretDigest } from "../../admin/auth/authentication.ts";
+import type { Principal } from "../../admin/auth/principal.ts";
+import { SERVICE_LIMITS } from "../../admin/limits.ts";
+import { type NodeId, toLogIndex, toTerm } from "../../base/index.ts";
+import { parseBookmark, toBookmark } from "../../replication/bookmark.ts";
+import { problem } from "../../replication/catalogue.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import { prometheusMetrics, systemRandom } from "../../runtime/node/index.ts";
+import { parseTimeoutMs } from "./timeout.ts";
 
 const time = new VirtualTime();
 const setUp = (deps: Partial<Parameters<typeof createTestService>[0]> = {}) =>

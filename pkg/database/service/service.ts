@@ -1,9 +1,9 @@
-import type { AdminService } from "../../admin/admin-api.js";
-import type { Principal } from "../../admin/auth/principal.js";
-import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
-import type { Bookmark, Durability, ReadLevel, Receipt } from "../../replication/index.js";
-import type { AdminAction } from "../../replication/requests.js";
-import type { CreationBatch } from "../../storage/graph/creation-batch.js";
+import type { AdminService } from "../../admin/admin-api.ts";
+import type { Principal } from "../../admin/auth/principal.ts";
+import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.ts";
+import type { Bookmark, Durability, ReadLevel, Receipt } from "../../replication/index.ts";
+import type { AdminAction } from "../../replication/requests.ts";
+import type { CreationBatch } from "../../storage/graph/creation-batch.ts";
 import type {
   Change,
   EdgeQuery,
@@ -15,11 +15,11 @@ import type {
   OperationResult,
   Page,
   RowCommand,
-} from "../../storage/index.js";
-import type { SessionClient } from "../txn/index.js";
-import type { ConflictStatements } from "./conflict-statements.js";
-import type { ChangeEncoding, EncodedBatch } from "./shared-batches.js";
-import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.js";
+} from "../../storage/index.ts";
+import type { SessionClient } from "../txn/index.ts";
+import type { ConflictStatements } from "./conflict-statements.ts";
+import type { ChangeEncoding, EncodedBatch } from "./shared-batches.ts";
+import type { UserTransaction, UserTransactionOptions } from "./users/user-transaction.ts";
 
 export interface WriteOptions {
   /** The idempotency key: 1 to 128 printable ASCII characters. */

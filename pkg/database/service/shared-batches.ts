@@ -1,7 +1,7 @@
-import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
-import type { ClientHold, OutputMemory } from "../../admin/memory/output-memory.js";
-import type { LogIndex, Position } from "../../base/index.js";
-import type { Change } from "../../storage/index.js";
+import { MEMORY_LIMITS } from "../../admin/memory/limits.ts";
+import type { ClientHold, OutputMemory } from "../../admin/memory/output-memory.ts";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { Change } from "../../storage/index.ts";
 
 export interface ChangeEncoding {
   /** Encodings of the same name produce the same text. */

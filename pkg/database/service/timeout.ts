@@ -1,5 +1,5 @@
-import { invalid } from "../../admin/invalid-field.js";
-import { parseDurationMs } from "../../base/index.js";
+import { invalid } from "../../admin/invalid-field.ts";
+import { parseDurationMs } from "../../base/index.ts";
 
 /**
  * Parses a timeout such as `250ms`.

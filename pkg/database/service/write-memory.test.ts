@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { planMemory } from "../../base/memory-plan.js";
-import { planWrite } from "./write-memory.js";
+import { planMemory } from "../../base/memory-plan.ts";
+import { planWrite } from "./write-memory.ts";
 
 const MIB = 1024 * 1024;
 

@@ -4,17 +4,17 @@
  */
 
 import { isAscii, isUtf8 } from "node:buffer";
-import { MEMORY_LIMITS } from "../../admin/memory/limits.js";
-import { type CommitMemory, executionBytes, mib } from "../../admin/memory/request-memory.js";
-import { type MemoryPlan, NO_POSITION } from "../../base/index.js";
-import { ReplicationError } from "../../replication/index.js";
-import type { Timers } from "../../runtime/index.js";
-import { writtenKey } from "../../storage/graph/command-keys.js";
-import { isCreation } from "../../storage/graph/creations.js";
-import type { Operation } from "../../storage/index.js";
-import { STORAGE_LIMITS } from "../../storage/limits.js";
-import { inSlices } from "./change-size.js";
-import type { ServiceStorage } from "./service-storage.js";
+import { MEMORY_LIMITS } from "../../admin/memory/limits.ts";
+import { type CommitMemory, executionBytes, mib } from "../../admin/memory/request-memory.ts";
+import { type MemoryPlan, NO_POSITION } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/index.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { writtenKey } from "../../storage/graph/command-keys.ts";
+import { isCreation } from "../../storage/graph/creations.ts";
+import type { Operation } from "../../storage/index.ts";
+import { STORAGE_LIMITS } from "../../storage/limits.ts";
+import { inSlices } from "./change-size.ts";
+import type { ServiceStorage } from "./service-storage.ts";
 
 /** The copies of a command's values as UTF-8, and as strings of one or two bytes per character. */
 const ENCODED_COPIES = 12;

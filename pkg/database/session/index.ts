@@ -20,21 +20,21 @@
  * SQL sessions are exported by `sql/index.ts`, so that a node loads the SQL engine only to use it.
  */
 
-export type { Notice } from "../cypher/index.js";
-export { createStatementOf } from "./cypher/catalog.js";
-export { type DatabaseName, databaseNamed } from "./cypher/databases.js";
-export { QueryError } from "./cypher/error.js";
-export { type Failure, toFailure } from "./cypher/neo4j-failures.js";
-export { NEO4J_VERSION } from "./cypher/neo4j-version.js";
-export { type Notification, toNotification } from "./cypher/notifications.js";
-export { openQueries } from "./cypher/open-queries.js";
-export type { Batch, RowFormat, Summary } from "./cypher/protocol.js";
-export { Queries } from "./cypher/queries.js";
+export type { Notice } from "../cypher/index.ts";
+export { createStatementOf } from "./cypher/catalog.ts";
+export { type DatabaseName, databaseNamed } from "./cypher/databases.ts";
+export { QueryError } from "./cypher/error.ts";
+export { type Failure, toFailure } from "./cypher/neo4j-failures.ts";
+export { NEO4J_VERSION } from "./cypher/neo4j-version.ts";
+export { type Notification, toNotification } from "./cypher/notifications.ts";
+export { openQueries } from "./cypher/open-queries.ts";
+export type { Batch, RowFormat, Summary } from "./cypher/protocol.ts";
+export { Queries } from "./cypher/queries.ts";
 export type {
   CommittedResult,
   QueryResult,
   QueryTransaction,
   TransactionOptions,
-} from "./cypher/query-transaction.js";
-export type { QueriesParts } from "./cypher/transaction.js";
-export { createQueryPool, type QueryPool } from "./query-pool.js";
+} from "./cypher/query-transaction.ts";
+export type { QueriesParts } from "./cypher/transaction.ts";
+export { createQueryPool, type QueryPool } from "./query-pool.ts";

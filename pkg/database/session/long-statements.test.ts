@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { collectThisThread } from "../../runtime/node/garbage-collection.js";
-import { nextTurn } from "../../runtime/node/time.js";
-import { CypherEngine } from "../cypher/index.js";
-import { PlanCache } from "./sql/plan-cache.js";
+import { collectThisThread } from "../../runtime/node/garbage-collection.ts";
+import { nextTurn } from "../../runtime/node/time.ts";
+import { CypherEngine } from "../cypher/index.ts";
+import { PlanCache } from "./sql/plan-cache.ts";
 
 const LONG = `'${"x".repeat(70_000)}'`;
 const engine = new CypherEngine();

@@ -1,11 +1,11 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openQueryFixture } from "../../../test/support/query-fixture.js";
-import { openAuthenticated } from "../../../test/support/sql/bare-connection.js";
-import { openSqlFixture } from "../../../test/support/sql/sql-fixture.js";
-import { byteBudget } from "../../base/index.js";
-import { planMemory } from "../../base/memory-plan.js";
-import { processMemoryPlan, setProcessMemoryPlan } from "../../runtime/node/process-memory.js";
-import { timesRaised } from "../../runtime/node/thread-signals.js";
+import { openQueryFixture } from "../../../test/support/query-fixture.ts";
+import { openAuthenticated } from "../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture } from "../../../test/support/sql/sql-fixture.ts";
+import { byteBudget } from "../../base/index.ts";
+import { planMemory } from "../../base/memory-plan.ts";
+import { processMemoryPlan, setProcessMemoryPlan } from "../../runtime/node/process-memory.ts";
+import { timesRaised } from "../../runtime/node/thread-signals.ts";
 
 const MIB = 1024 * 1024;
 /** It never refuses or measures, so a statement starts no collection while it runs. */

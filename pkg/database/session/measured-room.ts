@@ -1,5 +1,5 @@
-import { hasMeasuredRoom, measureRoom } from "../../admin/memory/process-budget.js";
-import type { ByteBudget, MemoryPlan } from "../../base/index.js";
+import { hasMeasuredRoom, measureRoom } from "../../admin/memory/process-budget.ts";
+import type { ByteBudget, MemoryPlan } from "../../base/index.ts";
 
 const MIB = 1024 * 1024;
 /** The following sizes are shares of the plan's `workBytes`. */

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { planMemory } from "../../base/memory-plan.js";
+import { planMemory } from "../../base/memory-plan.ts";
 import {
   createSharedBudgets,
   openBudgets,
   openRequestBudget,
   releaseBudgets,
-} from "./memory-budgets.js";
+} from "./memory-budgets.ts";
 
 const MIB = 1024 * 1024;
 const SETTINGS = { memoryBytes: MIB, memoryTotalBytes: 4 * MIB, readCacheBytes: 2 * MIB };

@@ -8,12 +8,12 @@ import {
   type MemoryPlan,
   type QueryMemory,
   sharedByteBudget,
-} from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
-import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.js";
-import { POOL_LIMITS } from "../../threads/index.js";
-import { MeasuredRoom } from "./measured-room.js";
+} from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.ts";
+import type { ConnectionBudgets } from "../../storage/sqlite/connection-memory.ts";
+import { POOL_LIMITS } from "../../threads/index.ts";
+import { MeasuredRoom } from "./measured-room.ts";
 
 const MIB = 1024 * 1024;
 /** The part of the memory for read snapshots up to which each holder is admitted. */

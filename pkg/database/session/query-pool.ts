@@ -1,11 +1,11 @@
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { POOL_LIMITS, WorkerPool } from "../../threads/index.js";
-import { TransactionError } from "../txn/errors.js";
-import type { LocalHost } from "./cypher/local-host.js";
-import { releaseBudgets, type SharedBudgets } from "./memory-budgets.js";
-import type { SqlHost } from "./sql/sql-host.js";
+import type { Clock, Logger, Timers } from "../../runtime/index.ts";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import { POOL_LIMITS, WorkerPool } from "../../threads/index.ts";
+import { TransactionError } from "../txn/errors.ts";
+import type { LocalHost } from "./cypher/local-host.ts";
+import { releaseBudgets, type SharedBudgets } from "./memory-budgets.ts";
+import type { SqlHost } from "./sql/sql-host.ts";
 
 export interface QueryEngines {
   /** `release` closes the connections to the database file, which a restore replaces. */

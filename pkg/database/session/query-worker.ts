@@ -1,12 +1,12 @@
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { temporaryFileBytes, threadWrittenBytes } from "../../runtime/node/temporary-files.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.js";
-import { type EngineContext, serveEngines } from "../../threads/index.js";
-import { isUnderPressure, type MemoryBudgets, openBudgets } from "./memory-budgets.js";
-import type { QueryEngines, QueryWorkerSettings } from "./query-pool.js";
-import type { ResourceGuard } from "./sql/resource-guard.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { temporaryFileBytes, threadWrittenBytes } from "../../runtime/node/temporary-files.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { GraphSnapshots } from "../../storage/sqlite/graph/graph-snapshots.ts";
+import { type EngineContext, serveEngines } from "../../threads/index.ts";
+import { isUnderPressure, type MemoryBudgets, openBudgets } from "./memory-budgets.ts";
+import type { QueryEngines, QueryWorkerSettings } from "./query-pool.ts";
+import type { ResourceGuard } from "./sql/resource-guard.ts";
 
 collectOnRequest();
 
@@ -24,7 +24,7 @@ async function guardOf({
 }: QueryWorkerSettings): Promise<ResourceGuard | undefined> {
   // A memory budget always limits temporary files.
   if (tempFileBytesMax === undefined) return undefined;
-  const { ResourceGuard } = await import("./sql/resource-guard.js");
+  const { ResourceGuard } = await import("./sql/resource-guard.ts");
   return new ResourceGuard({
     clock: systemClock,
     tempFileBytesMax,
@@ -40,7 +40,7 @@ serveEngines<QueryEngines, QueryWorkerSettings>({
     const { settings, ...scheduling } = context;
     const { path, importDir } = settings;
     const { memory, readCache, connections } = budgetsOf(context);
-    const { LocalHost } = await import("./cypher/local-host.js");
+    const { LocalHost } = await import("./cypher/local-host.ts");
     const snapshots = new GraphSnapshots(path, readCache, undefined, connections);
     const host = new LocalHost({ snapshots, memory, importDir, clock: systemClock, ...scheduling });
     return Object.assign(host, { release: () => snapshots.release() });
@@ -48,7 +48,7 @@ serveEngines<QueryEngines, QueryWorkerSettings>({
   async sql(context) {
     const { settings, checkpoint } = context;
     const { memory, connections } = budgetsOf(context);
-    const { SqlHost } = await import("./sql/sql-host.js");
+    const { SqlHost } = await import("./sql/sql-host.ts");
     return new SqlHost({
       path: settings.path,
       memory,

@@ -1,5 +1,5 @@
-import type { ByteBudget } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
+import type { ByteBudget } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 
 /** This much is never refused, so that small results and transactions always have room. */
 const FREE_BYTES = 128 * 1024;

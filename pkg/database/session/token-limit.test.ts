@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { planMemory } from "../../base/memory-plan.js";
-import { sqlTokensMax, TOKENS_MAX } from "./token-limit.js";
+import { planMemory } from "../../base/memory-plan.ts";
+import { sqlTokensMax, TOKENS_MAX } from "./token-limit.ts";
 
 const MIB = 1024 * 1024;
 const SMALLEST = planMemory(256 * MIB);

@@ -1,7 +1,7 @@
-import { measureRoom } from "../../admin/memory/process-budget.js";
-import type { MemoryPlan } from "../../base/index.js";
-import { processMemoryPlan } from "../../runtime/node/process-memory.js";
-import { heapLimitBytes } from "../../runtime/node/thread-limits.js";
+import { measureRoom } from "../../admin/memory/process-budget.ts";
+import type { MemoryPlan } from "../../base/index.ts";
+import { processMemoryPlan } from "../../runtime/node/process-memory.ts";
+import { heapLimitBytes } from "../../runtime/node/thread-limits.ts";
 
 /** The heap that a token takes, with its share of the syntax tree and the plan. */
 const TOKEN_BYTES = 512;

@@ -1,8 +1,8 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
-import { SqlError } from "./errors.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.ts";
+import { SqlError } from "./errors.ts";
 
 /**
  * Queries of Metabase, Grafana, Superset and ORMs over the tables of `applications-tables.sql`,

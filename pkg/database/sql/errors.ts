@@ -17,13 +17,13 @@ export interface SqlErrorDetails {
 
 /** An error with PostgreSQL's SQLSTATE as its `code`. Unsupported features use `0A000`. */
 export class SqlError extends Error {
+  readonly code: string;
+  readonly details: SqlErrorDetails;
   override readonly name = "SqlError";
-  constructor(
-    readonly code: string,
-    message: string,
-    readonly details: SqlErrorDetails = {},
-  ) {
+  constructor(code: string, message: string, details: SqlErrorDetails = {}) {
     super(message);
+    this.code = code;
+    this.details = details;
   }
 }
 
@@ -37,12 +37,11 @@ export function unsupported(what: string, position?: number, hint?: string): Sql
 
 /** A syntax error that quotes the input, which may be a password. */
 export class QuotingError extends SqlError {
-  constructor(
-    readonly problem: string,
-    input: string,
-    position: number,
-  ) {
+  readonly problem: string;
+
+  constructor(problem: string, input: string, position: number) {
     super("42601", `${problem} at or near "${input}"`, { position });
+    this.problem = problem;
   }
 }
 

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { openAuthenticated } from "../../../test/support/sql/bare-connection.js";
-import { corruptRows } from "../../../test/support/sql/corrupt-rows.js";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
-import { systemClock } from "../../runtime/node/index.js";
-import type { Operation } from "../../storage/index.js";
-import { SqlReader } from "../../storage/index.js";
+import { openAuthenticated } from "../../../test/support/sql/bare-connection.ts";
+import { corruptRows } from "../../../test/support/sql/corrupt-rows.ts";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.ts";
+import { systemClock } from "../../runtime/node/index.ts";
+import type { Operation } from "../../storage/index.ts";
+import { SqlReader } from "../../storage/index.ts";
 
 const node = (id: string, labels: string[], properties: Record<string, unknown>) =>
   ({ op: "put_node", id, labels, properties }) as Operation;

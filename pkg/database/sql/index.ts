@@ -17,33 +17,33 @@
  * - No SQL runs when a log entry is applied. The package reads no clock and no disk itself.
  */
 
-export { readSetOf } from "./access/read-set.js";
-export { resolveLockTable, type TableLock } from "./access/table-locks.js";
-export { Catalog } from "./catalog/catalog.js";
-export { parseSearchPath } from "./catalog/search-path.js";
-export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.js";
-export { UnknownColumn } from "./compile/scope.js";
-export type { Column } from "./compile/typed.js";
-export { executeDdl, isDdl } from "./ddl/execute.js";
-export { withPortableLiterals } from "./ddl/stored-literals.js";
-export { viewRelation } from "./ddl/views.js";
-export { CopyFrom } from "./dml/copy-from.js";
-export { executeDml } from "./dml/execute.js";
-export { type WriteSet, WriteSetBuilder } from "./dml/write-set.js";
-export { SqlError, type SqlErrorDetails } from "./errors.js";
-export { aggregateFunctions } from "./functions/aggregates.js";
-export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.js";
-export { functionLibrary } from "./functions/library.js";
-export { TABLE_FUNCTIONS } from "./functions/set-returning.js";
-export { LabelSchema, type PropertyTypes, propertyTypesOf } from "./graph/label-schema.js";
-export { propertyFunctions } from "./graph/property-functions.js";
-export { ColumnTooNarrow } from "./graph/property-types.js";
-export { graphViews } from "./graph/views.js";
+export { readSetOf } from "./access/read-set.ts";
+export { resolveLockTable, type TableLock } from "./access/table-locks.ts";
+export { Catalog } from "./catalog/catalog.ts";
+export { parseSearchPath } from "./catalog/search-path.ts";
+export { COLUMNS_MAX as CATALOG_COLUMNS_MAX } from "./catalog/tables.ts";
+export { UnknownColumn } from "./compile/scope.ts";
+export type { Column } from "./compile/typed.ts";
+export { executeDdl, isDdl } from "./ddl/execute.ts";
+export { withPortableLiterals } from "./ddl/stored-literals.ts";
+export { viewRelation } from "./ddl/views.ts";
+export { CopyFrom } from "./dml/copy-from.ts";
+export { executeDml } from "./dml/execute.ts";
+export { type WriteSet, WriteSetBuilder } from "./dml/write-set.ts";
+export { SqlError, type SqlErrorDetails } from "./errors.ts";
+export { aggregateFunctions } from "./functions/aggregates.ts";
+export type { ActivityRow, FunctionContext, SessionCall } from "./functions/function.ts";
+export { functionLibrary } from "./functions/library.ts";
+export { TABLE_FUNCTIONS } from "./functions/set-returning.ts";
+export { LabelSchema, type PropertyTypes, propertyTypesOf } from "./graph/label-schema.ts";
+export { propertyFunctions } from "./graph/property-functions.ts";
+export { ColumnTooNarrow } from "./graph/property-types.ts";
+export { graphViews } from "./graph/views.ts";
 export {
   type ConversionStep,
   convertNumerics,
   needsConversion,
-} from "./migrations/convert-numerics.js";
+} from "./migrations/convert-numerics.ts";
 export type {
   Command,
   CopyIn,
@@ -51,40 +51,40 @@ export type {
   DdlCommand,
   LockTable,
   WriteCommand,
-} from "./parser/ast.js";
-export { parseStatements } from "./parser/commands.js";
+} from "./parser/ast.ts";
+export { parseStatements } from "./parser/commands.ts";
 export {
   type PreparedDml,
   type PreparedQuery,
   parameterTypes,
   prepareDml,
   prepareQuery,
-} from "./prepare.js";
+} from "./prepare.ts";
 export {
   copyHeader,
   copyRows,
   dataRows,
   type Format,
   type RowEncoder,
-} from "./row-encoder.js";
+} from "./row-encoder.ts";
 export {
   canonicalSetting,
   PARAMETERS,
   READ_CONSISTENCY,
   type TIMEOUTS,
-} from "./settings/parameters.js";
-export { parseQuantity } from "./settings/quantities.js";
-export { DEFAULT_STYLE, type TextStyle, textStyleOf } from "./settings/text-style.js";
-export { rowBytes, StatementMemory } from "./statement-memory.js";
+} from "./settings/parameters.ts";
+export { parseQuantity } from "./settings/quantities.ts";
+export { DEFAULT_STYLE, type TextStyle, textStyleOf } from "./settings/text-style.ts";
+export { rowBytes, StatementMemory } from "./statement-memory.ts";
 export {
   indexExpressionsOf,
   isSchema,
   SEQUENCES,
   TABLES,
   type VersionedTable,
-} from "./tables/definition.js";
-export { decodeDefinition } from "./tables/definition-codec.js";
-export { tableRelation } from "./tables/relation.js";
+} from "./tables/definition.ts";
+export { decodeDefinition } from "./tables/definition-codec.ts";
+export { tableRelation } from "./tables/relation.ts";
 export {
   type Counter,
   type CounterState,
@@ -93,11 +93,11 @@ export {
   positionAfter,
   RETIRED_POSITION,
   valueAt,
-} from "./tables/sequence.js";
-export type { Cell } from "./types/arrays.js";
-export { fromBinary } from "./types/binary.js";
-export { type Encoding, encodingNamed, UTF8 } from "./types/encodings.js";
-export { typeModifier } from "./types/modifiers.js";
-export { fromText, type TextContext } from "./types/text.js";
-export { type SqlType, typeInfo, typeOfOid } from "./types/types.js";
-export { POSTGRES_VERSION } from "./version.js";
+} from "./tables/sequence.ts";
+export type { Cell } from "./types/arrays.ts";
+export { fromBinary } from "./types/binary.ts";
+export { type Encoding, encodingNamed, UTF8 } from "./types/encodings.ts";
+export { typeModifier } from "./types/modifiers.ts";
+export { fromText, type TextContext } from "./types/text.ts";
+export { type SqlType, typeInfo, typeOfOid } from "./types/types.ts";
+export { POSTGRES_VERSION } from "./version.ts";

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.ts";
 
 const numbers = (count: number): number[] => Array.from({ length: count }, (_, at) => at + 1);
 

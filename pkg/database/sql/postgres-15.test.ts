@@ -1,9 +1,9 @@
 import { execFileSync } from "node:child_process";
 import { readFileSync, writeFileSync } from "node:fs";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.js";
-import { TWO_TABLES, TWO_TABLES_SQL } from "../../../test/support/sql/two-tables.js";
-import { SqlError } from "./errors.js";
+import { openSqlFixture, type SqlFixture } from "../../../test/support/sql/sql-fixture.ts";
+import { TWO_TABLES, TWO_TABLES_SQL } from "../../../test/support/sql/two-tables.ts";
+import { SqlError } from "./errors.ts";
 
 /**
  * Statements over the tables `a` and `b`, each with the rows or the SQLSTATE that PostgreSQL 15

@@ -1,15 +1,15 @@
-import { AccessRecorder, type StatementAccess } from "./access/statement-access.js";
-import type { CastContext } from "./compile/casts.js";
-import { printSql } from "./compile/print.js";
-import type { Relations } from "./compile/relations.js";
-import { SelectCompiler } from "./compile/selects.js";
-import { type Column, columnOf, quoteText } from "./compile/typed.js";
-import { type PreparedWrite, prepareWrite } from "./dml/compile.js";
-import { SqlError } from "./errors.js";
-import type { Command, Select, WriteCommand } from "./parser/ast.js";
-import { PARAMETERS } from "./settings/parameters.js";
-import type { TextContext } from "./types/text.js";
-import type { SqlType } from "./types/types.js";
+import { AccessRecorder, type StatementAccess } from "./access/statement-access.ts";
+import type { CastContext } from "./compile/casts.ts";
+import { printSql } from "./compile/print.ts";
+import type { Relations } from "./compile/relations.ts";
+import { SelectCompiler } from "./compile/selects.ts";
+import { type Column, columnOf, quoteText } from "./compile/typed.ts";
+import { type PreparedWrite, prepareWrite } from "./dml/compile.ts";
+import { SqlError } from "./errors.ts";
+import type { Command, Select, WriteCommand } from "./parser/ast.ts";
+import { PARAMETERS } from "./settings/parameters.ts";
+import type { TextContext } from "./types/text.ts";
+import type { SqlType } from "./types/types.ts";
 
 /**
  * A query compiled to SQLite's SQL, with parameters `@p1`, `@p2`, … and result columns `c1`, `c2`,

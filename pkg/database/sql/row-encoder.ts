@@ -1,10 +1,10 @@
-import type { Column } from "./compile/typed.js";
-import { forcedColumns } from "./dml/copy-input.js";
-import type { CopyOptions } from "./parser/ast.js";
-import type { Cell } from "./types/arrays.js";
-import { toBinary } from "./types/binary.js";
-import { type Encoding, encodingNamed } from "./types/encodings.js";
-import { type TextContext, toText } from "./types/text.js";
+import type { Column } from "./compile/typed.ts";
+import { forcedColumns } from "./dml/copy-input.ts";
+import type { CopyOptions } from "./parser/ast.ts";
+import type { Cell } from "./types/arrays.ts";
+import { toBinary } from "./types/binary.ts";
+import { type Encoding, encodingNamed } from "./types/encodings.ts";
+import { type TextContext, toText } from "./types/text.ts";
 
 const DATA_ROW = 0x44;
 const COPY_DATA = 0x64;

@@ -1,6 +1,6 @@
-import { byteBudget, type QueryMemory } from "../../base/index.js";
-import { SqlError } from "./errors.js";
-import type { Cell } from "./types/arrays.js";
+import { byteBudget, type QueryMemory } from "../../base/index.ts";
+import { SqlError } from "./errors.ts";
+import type { Cell } from "./types/arrays.ts";
 
 /** The shared budget is drawn in such steps, and a statement's first step is free. */
 const STEP_BYTES = 64 * 1024;

@@ -1,6 +1,6 @@
 /** What imports and exports need from a node, whether it is embedded or remote. */
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { Operation } from "../../storage/graph/graph.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import type { Operation } from "../../storage/graph/graph.ts";
 
 export interface DumpOptions {
   readonly only?: "graph" | "tables" | undefined;

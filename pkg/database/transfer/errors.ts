@@ -1,17 +1,16 @@
-import { isTransientCode } from "../../replication/errors.js";
+import { isTransientCode } from "../../replication/errors.ts";
 
 /** Why an import or export failed. Errors of the node keep the node's code. */
 export class TransferError extends Error {
+  readonly code: string;
+  readonly hint: string;
   override readonly name: string = "TransferError";
 
   /** @param hint - the next step */
-  constructor(
-    readonly code: string,
-    message: string,
-    readonly hint: string,
-    options?: ErrorOptions,
-  ) {
+  constructor(code: string, message: string, hint: string, options?: ErrorOptions) {
     super(message, options);
+    this.code = code;
+    this.hint = hint;
   }
 }
 
@@ -23,15 +22,14 @@ export class TransferError extends Error {
 export type FailureKind = "refused" | "transient" | "unknown";
 
 export class DatabaseError extends TransferError {
-  constructor(
-    readonly kind: FailureKind,
-    code: string,
-    message: string,
-    hint = "",
-    /** PostgreSQL's CONTEXT field. */
-    readonly context = "",
-  ) {
+  readonly kind: FailureKind;
+  /** PostgreSQL's CONTEXT field. */
+  readonly context: string;
+
+  constructor(kind: FailureKind, code: string, message: string, hint = "", context = "") {
     super(code, message, hint);
+    this.kind = kind;
+    this.context = context;
   }
 }
 

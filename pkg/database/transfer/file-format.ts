@@ -1,5 +1,5 @@
-import { usageError } from "./errors.js";
-import { FORMATS, type Format } from "./options.js";
+import { usageError } from "./errors.ts";
+import { FORMATS, type Format } from "./options.ts";
 
 const EXTENSIONS: Readonly<Record<string, Format>> = {
   jsonl: "jsonl",

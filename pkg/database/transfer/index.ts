@@ -17,8 +17,8 @@
  * `import/import-data.ts` and `export/export-data.ts` are the entry points, and are loaded on demand.
  */
 
-export type { Counters, Database, QueryRows, Statement } from "./database.js";
-export { DatabaseError, databaseError, TransferError } from "./errors.js";
+export type { Counters, Database, QueryRows, Statement } from "./database.ts";
+export { DatabaseError, databaseError, TransferError } from "./errors.ts";
 export type {
   BadRow,
   ExportOptions,
@@ -29,4 +29,4 @@ export type {
   ImportResult,
   ImportSource,
   Progress,
-} from "./options.js";
+} from "./options.ts";

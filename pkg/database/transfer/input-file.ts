@@ -6,9 +6,9 @@ import {
   decodeFileText,
   decompress,
   EncodingError,
-} from "../csv/index.js";
-import { inputError, usageError } from "./errors.js";
-import { TRANSFER_LIMITS } from "./limits.js";
+} from "../csv/index.ts";
+import { inputError, usageError } from "./errors.ts";
+import { TRANSFER_LIMITS } from "./limits.ts";
 
 const CHUNK_BYTES = 64 * 1024;
 const UTF_8_MARK = "\xef\xbb\xbf";
@@ -24,14 +24,13 @@ export interface InputOptions {
 
 /** A text file, possibly gzipped, that is read once for each pass of an import. */
 export class InputFile {
+  readonly path: string;
   readonly size: number;
   readonly #options: InputOptions;
   readonly #stats: Stats;
 
-  constructor(
-    readonly path: string,
-    options: InputOptions = {},
-  ) {
+  constructor(path: string, options: InputOptions = {}) {
+    this.path = path;
     this.#options = options;
     this.#stats = statSync(path);
     this.size = this.#stats.size;

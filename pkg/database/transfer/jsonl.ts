@@ -1,6 +1,6 @@
 /** The lines of the lossless format. Nodes and relationships have the shape of APOC's export. */
-import type { JsonObject } from "../../base/index.js";
-import type { SchemaDefinition } from "../../storage/index/schema-definition.js";
+import type { JsonObject } from "../../base/index.ts";
+import type { SchemaDefinition } from "../../storage/index/schema-definition.ts";
 
 export const FORMAT_NAME = "nornic";
 export const FORMAT_VERSION = 1;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { KeyMap } from "./key-map.js";
+import { KeyMap } from "./key-map.ts";
 
 it("agrees with a Map after it has spilled to disk", () => {
   const map = new KeyMap(4 * 1024);

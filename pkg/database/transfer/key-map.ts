@@ -1,6 +1,6 @@
 import { readSync, writeFileSync } from "node:fs";
-import { KeySet } from "./key-set.js";
-import { openScratchFile, type ScratchFile } from "./scratch-file.js";
+import { KeySet } from "./key-set.ts";
+import { openScratchFile, type ScratchFile } from "./scratch-file.ts";
 
 /** Offsets are stored in this unit, so that 32 bits address 128 GiB. */
 const UNIT_BYTES = 32;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { KeySet } from "./key-set.js";
+import { KeySet } from "./key-set.ts";
 
 it.each([4 * 1024, 1024 * 1024])("agrees with a Set when it has %i bytes of memory", (bytes) => {
   const keys = new KeySet(bytes);

@@ -1,6 +1,6 @@
 import { readSync, writeSync } from "node:fs";
-import { TRANSFER_LIMITS } from "./limits.js";
-import { openScratchFile, type ScratchFile } from "./scratch-file.js";
+import { TRANSFER_LIMITS } from "./limits.ts";
+import { openScratchFile, type ScratchFile } from "./scratch-file.ts";
 
 /** A page holds a count, and slots of three words for a hash and optionally one for a value. */
 const PAGE_WORDS = 256;

@@ -1,4 +1,4 @@
-import type { ReadLevel } from "./database.js";
+import type { ReadLevel } from "./database.ts";
 
 export const FORMATS = ["jsonl", "apoc", "csv", "graphml", "cypher", "sql"] as const;
 export type Format = (typeof FORMATS)[number];

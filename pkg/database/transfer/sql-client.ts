@@ -1,7 +1,7 @@
 import pg from "pg";
-import type { ReadLevel, SqlClient, SqlResult } from "./database.js";
-import { DatabaseError } from "./errors.js";
-import { sqlString } from "./quoting.js";
+import type { ReadLevel, SqlClient, SqlResult } from "./database.ts";
+import { DatabaseError } from "./errors.ts";
+import { sqlString } from "./quoting.ts";
 
 /** The parts of `pg`'s connection that its types do not declare. */
 interface CopyConnection {

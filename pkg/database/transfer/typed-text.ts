@@ -1,16 +1,16 @@
 /** Property values as text with a declared type, as in CSV and GraphML. Values are in the stored form. */
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "../../storage/values/error.js";
-import { constructPoint } from "../../storage/values/geometry.js";
-import type { Temporal, Value } from "../../storage/values/index.js";
-import { float, integer } from "../../storage/values/numbers.js";
-import { PointValue } from "../../storage/values/point.js";
-import { fromStored, toStored } from "../../storage/values/stored.js";
-import { parseTemporal } from "../../storage/values/temporal/construct.js";
-import { withSeconds } from "../../storage/values/temporal/instants.js";
-import { TEMPORAL_KINDS } from "../../storage/values/value.js";
-import { type Decimal, NULL_MARKER, normalizeNumber, plainInteger } from "./csv/numbers.js";
-import { RecordError, shown } from "./errors.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { ValueError } from "../../storage/values/error.ts";
+import { constructPoint } from "../../storage/values/geometry.ts";
+import type { Temporal, Value } from "../../storage/values/index.ts";
+import { float, integer } from "../../storage/values/numbers.ts";
+import { PointValue } from "../../storage/values/point.ts";
+import { fromStored, toStored } from "../../storage/values/stored.ts";
+import { parseTemporal } from "../../storage/values/temporal/construct.ts";
+import { withSeconds } from "../../storage/values/temporal/instants.ts";
+import { TEMPORAL_KINDS } from "../../storage/values/value.ts";
+import { type Decimal, NULL_MARKER, normalizeNumber, plainInteger } from "./csv/numbers.ts";
+import { RecordError, shown } from "./errors.ts";
 
 const TYPES = ["string", "long", "double", "boolean", "point", "json", ...TEMPORAL_KINDS] as const;
 

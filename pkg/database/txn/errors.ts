@@ -15,13 +15,14 @@ export type TransactionFailure = keyof typeof MESSAGES;
 
 /** A failure of concurrency control. Nothing was committed. Each language maps `kind` to its own codes. */
 export class TransactionError extends Error {
+  readonly kind: TransactionFailure;
+  override readonly cause: Error | undefined | undefined;
   override readonly name = "TransactionError";
 
   /** @param cause - the state machine's refusal, if a version check or a constraint failed */
-  constructor(
-    readonly kind: TransactionFailure,
-    override readonly cause?: Error | undefined,
-  ) {
+  constructor(kind: TransactionFailure, cause?: Error | undefined) {
     super(MESSAGES[kind]);
+    this.kind = kind;
+    this.cause = cause;
   }
 }

@@ -18,22 +18,22 @@
  * a claim, which the gate checks as it appends the entry.
  */
 
-export type { ListedActivity, Listing, SessionClient, SignalListener, Viewer } from "./activity.js";
-export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.js";
-export { graphFootprint } from "./coordinator/graph-footprint.js";
-export { keyspaceKey } from "./coordinator/row-footprint.js";
-export { CANCEL, type CancelReason, TransactionError } from "./errors.js";
-export { TXN_LIMITS } from "./limits.js";
-export type { Lock, LockMode, LockSet } from "./locks/lock-modes.js";
-export type { Propose } from "./locks/lock-service.js";
-export { TransactionManager } from "./manager.js";
-export { NO_SNAPSHOT } from "./protocol.js";
-export { describeUnavailable, type Registry } from "./registry.js";
-export { nodeOfSession } from "./remote-sessions.js";
-export type { Session, TerminateReason } from "./session.js";
+export type { ListedActivity, Listing, SessionClient, SignalListener, Viewer } from "./activity.ts";
+export { STORAGE_COMMAND_RULES } from "./coordinator/command-rules.ts";
+export { graphFootprint } from "./coordinator/graph-footprint.ts";
+export { keyspaceKey } from "./coordinator/row-footprint.ts";
+export { CANCEL, type CancelReason, TransactionError } from "./errors.ts";
+export { TXN_LIMITS } from "./limits.ts";
+export type { Lock, LockMode, LockSet } from "./locks/lock-modes.ts";
+export type { Propose } from "./locks/lock-service.ts";
+export { TransactionManager } from "./manager.ts";
+export { NO_SNAPSHOT } from "./protocol.ts";
+export { describeUnavailable, type Registry } from "./registry.ts";
+export { nodeOfSession } from "./remote-sessions.ts";
+export type { Session, TerminateReason } from "./session.ts";
 export type {
   Attempt,
   Execution,
   Statement,
   Transaction,
-} from "./transaction.js";
+} from "./transaction.ts";

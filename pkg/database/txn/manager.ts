@@ -1,5 +1,5 @@
-import { type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
-import { FloorGate } from "../../replication/client/floor-gate.js";
+import { type LogIndex, NO_POSITION, type Position } from "../../base/index.ts";
+import { FloorGate } from "../../replication/client/floor-gate.ts";
 import {
   type MemberCalls,
   type ReadLevel,
@@ -7,20 +7,20 @@ import {
   type Receipt,
   ReplicationError,
   type ReplicatorClient,
-} from "../../replication/index.js";
-import { isProbeRefusal } from "../../replication/stored-texts.js";
-import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
-import type { Operation, SqliteStorage } from "../../storage/index.js";
-import type { SessionClient } from "./activity.js";
-import { operationLocks } from "./coordinator/graph-footprint.js";
-import { TransactionError } from "./errors.js";
-import { TXN_LIMITS } from "./limits.js";
-import { Lease } from "./locks/lease.js";
-import { toLockSet } from "./locks/lock-modes.js";
-import { type LockService, leaderLockService, type Propose } from "./locks/lock-service.js";
-import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.js";
-import { Registry } from "./registry.js";
-import { Session, type SessionOptions } from "./session.js";
+} from "../../replication/index.ts";
+import { isProbeRefusal } from "../../replication/stored-texts.ts";
+import type { Metrics, Random, RuntimeDeps } from "../../runtime/index.ts";
+import type { Operation, SqliteStorage } from "../../storage/index.ts";
+import type { SessionClient } from "./activity.ts";
+import { operationLocks } from "./coordinator/graph-footprint.ts";
+import { TransactionError } from "./errors.ts";
+import { TXN_LIMITS } from "./limits.ts";
+import { Lease } from "./locks/lease.ts";
+import { toLockSet } from "./locks/lock-modes.ts";
+import { type LockService, leaderLockService, type Propose } from "./locks/lock-service.ts";
+import { type LockWait, NO_SNAPSHOT, UNLOCKED_CLAIM } from "./protocol.ts";
+import { Registry } from "./registry.ts";
+import { Session, type SessionOptions } from "./session.ts";
 
 export interface TransactionManagerDeps extends RuntimeDeps {
   readonly replicator: Pick<ReplicatorClient, "read" | "order" | "mode" | "isLeader" | "onEvent">;

@@ -3,7 +3,7 @@
  * as JSON, so their field names are a format (level 4).
  */
 
-import type { Lock, LockMode, LockSet } from "./locks/lock-modes.js";
+import type { Lock, LockMode, LockSet } from "./locks/lock-modes.ts";
 
 /** The snapshot index of a request that has read nothing. */
 export const NO_SNAPSHOT = Number.MAX_SAFE_INTEGER;

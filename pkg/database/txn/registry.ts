@@ -1,7 +1,7 @@
-import { TransientMap } from "../../base/index.js";
-import { redactPasswords } from "../../base/redact-passwords.js";
-import type { MemberCalls } from "../../replication/index.js";
-import type { Clock, Counter, Histogram, Logger, Metrics } from "../../runtime/index.js";
+import { TransientMap } from "../../base/index.ts";
+import { redactPasswords } from "../../base/redact-passwords.ts";
+import type { MemberCalls } from "../../replication/index.ts";
+import type { Clock, Counter, Histogram, Logger, Metrics } from "../../runtime/index.ts";
 import {
   type Activity,
   type Listing,
@@ -14,10 +14,10 @@ import {
   type SlowStatement,
   type UnavailableNode,
   type Viewer,
-} from "./activity.js";
-import { TXN_LIMITS } from "./limits.js";
-import type { LockWait } from "./protocol.js";
-import { nodeOfSession, RemoteSessions } from "./remote-sessions.js";
+} from "./activity.ts";
+import { TXN_LIMITS } from "./limits.ts";
+import type { LockWait } from "./protocol.ts";
+import { nodeOfSession, RemoteSessions } from "./remote-sessions.ts";
 
 export interface RegisteredSession {
   readonly id: string;

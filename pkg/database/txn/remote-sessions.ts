@@ -1,6 +1,6 @@
-import type { MemberCalls } from "../../replication/index.js";
-import type { Activity, Listing, Signal, SignalOutcome, Viewer } from "./activity.js";
-import { TXN_LIMITS } from "./limits.js";
+import type { MemberCalls } from "../../replication/index.ts";
+import type { Activity, Listing, Signal, SignalOutcome, Viewer } from "./activity.ts";
+import { TXN_LIMITS } from "./limits.ts";
 
 /** The topics, and the fields of their requests and responses, are a peer format. */
 const LIST = "list sessions";

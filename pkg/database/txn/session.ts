@@ -1,16 +1,16 @@
-import type { Position } from "../../base/index.js";
-import type { ReadLevel, ReadOptions } from "../../replication/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { Activity, SessionClient } from "./activity.js";
-import { newCancelFlag } from "./cancel-flags.js";
-import { CANCEL, type CancelReason, TransactionError } from "./errors.js";
-import type { Lease } from "./locks/lease.js";
-import type { Lock } from "./locks/lock-modes.js";
-import { type AcquireOptions, LockOwner } from "./locks/lock-owner.js";
-import type { LockService } from "./locks/lock-service.js";
-import { NO_SNAPSHOT } from "./protocol.js";
-import { displayedStatement, type Registry } from "./registry.js";
-import { Transaction } from "./transaction.js";
+import type { Position } from "../../base/index.ts";
+import type { ReadLevel, ReadOptions } from "../../replication/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import type { Activity, SessionClient } from "./activity.ts";
+import { newCancelFlag } from "./cancel-flags.ts";
+import { CANCEL, type CancelReason, TransactionError } from "./errors.ts";
+import type { Lease } from "./locks/lease.ts";
+import type { Lock } from "./locks/lock-modes.ts";
+import { type AcquireOptions, LockOwner } from "./locks/lock-owner.ts";
+import type { LockService } from "./locks/lock-service.ts";
+import { NO_SNAPSHOT } from "./protocol.ts";
+import { displayedStatement, type Registry } from "./registry.ts";
+import { Transaction } from "./transaction.ts";
 
 /**
  * Why a session is ended from outside: by an operator or user, by the idle timeout, or because it

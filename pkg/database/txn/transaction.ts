@@ -1,11 +1,11 @@
-import type { Position } from "../../base/index.js";
-import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.js";
-import { TransactionError } from "./errors.js";
-import { TXN_LIMITS } from "./limits.js";
-import { countLocks, type LockSet } from "./locks/lock-modes.js";
-import type { AcquireOptions, LockOwner } from "./locks/lock-owner.js";
-import type { Propose } from "./locks/lock-service.js";
-import { type AcquireRequest, type Change, type CommitClaim, NO_SNAPSHOT } from "./protocol.js";
+import type { Position } from "../../base/index.ts";
+import { type ReadLevel, type Receipt, ReplicationError } from "../../replication/index.ts";
+import { TransactionError } from "./errors.ts";
+import { TXN_LIMITS } from "./limits.ts";
+import { countLocks, type LockSet } from "./locks/lock-modes.ts";
+import type { AcquireOptions, LockOwner } from "./locks/lock-owner.ts";
+import type { Propose } from "./locks/lock-service.ts";
+import { type AcquireRequest, type Change, type CommitClaim, NO_SNAPSHOT } from "./protocol.ts";
 
 /** The result of running a statement once, before any of it is visible. */
 export interface Execution {

@@ -1,18 +1,18 @@
-import { sh } from "../../base/shell.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { databaseFile } from "../../data-dir/layout.js";
-import { CommandType } from "../../replication/command.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { REGION_COMMAND } from "../../storage/crdt/codec/region-commands.js";
+import { sh } from "../../base/shell.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { databaseFile } from "../../data-dir/layout.ts";
+import { CommandType } from "../../replication/command.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { REGION_COMMAND } from "../../storage/crdt/codec/region-commands.ts";
 import {
   containsCommand,
   inspectStore,
   type StoreInfo,
   storeProblem,
-} from "../../storage/inspect-store.js";
-import type { LogView } from "../../wal/index.js";
+} from "../../storage/inspect-store.ts";
+import type { LogView } from "../../wal/index.ts";
 
 /**
  * Whether a store in multi-region format already belongs to a region: either the region has been

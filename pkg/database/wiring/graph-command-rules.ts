@@ -1,16 +1,16 @@
 /** The `CommandRules` of the built-in stores. */
 
-import type { GateHost, WriteGate } from "../../replication/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { freeCommandGarbage } from "../../runtime/node/command-garbage.js";
-import { LARGE_COMMAND_BYTES } from "../../storage/apply/state-engine.js";
-import { STORAGE_COMMAND_RULES } from "../txn/coordinator/command-rules.js";
-import { type CommandRules, LeaderGate } from "../txn/coordinator/leader-gate.js";
+import type { GateHost, WriteGate } from "../../replication/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { freeCommandGarbage } from "../../runtime/node/command-garbage.ts";
+import { LARGE_COMMAND_BYTES } from "../../storage/apply/state-engine.ts";
+import { STORAGE_COMMAND_RULES } from "../txn/coordinator/command-rules.ts";
+import { type CommandRules, LeaderGate } from "../txn/coordinator/leader-gate.ts";
 
-export { onlyDeletes } from "../../storage/apply/only-deletes.js";
-export { VERSION_GUARDS as guards } from "../../storage/apply/version-guards.js";
-export { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.js";
-export { keysOfCommand as keysOf } from "../../storage/graph/command-keys.js";
+export { onlyDeletes } from "../../storage/apply/only-deletes.ts";
+export { VERSION_GUARDS as guards } from "../../storage/apply/version-guards.ts";
+export { encodeRegionOperation } from "../../storage/crdt/codec/region-commands.ts";
+export { keysOfCommand as keysOf } from "../../storage/graph/command-keys.ts";
 
 /** Also frees the decoded copies of a large command, before the log and the writer make theirs. */
 const locksOf: CommandRules["locksOf"] = (payload) => {

@@ -1,15 +1,15 @@
 /** The graph's descriptor. Every application loads this file, so it imports the database lazily. */
 
-import { once } from "../../base/index.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { LevelProtection } from "../../replication/history/health.js";
-import type { StateMachine } from "../../replication/ports/index.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import type { ConflictReads } from "../../storage/index.js";
-import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind.js";
+import { once } from "../../base/index.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { LevelProtection } from "../../replication/history/health.ts";
+import type { StateMachine } from "../../replication/ports/index.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import type { ConflictReads } from "../../storage/index.ts";
+import { NO_SNAPSHOT_FILES, type StateKind } from "../../wiring/kinds/state-kind.ts";
 
 const PROTECTIONS: readonly LevelProtection[] = [
   {
@@ -32,18 +32,18 @@ export const GRAPH_KIND = {
   protections: PROTECTIONS,
   commandRules: {
     url: () => threadProgram("graph-command-rules", import.meta.url),
-    load: once(() => import("./graph-command-rules.js")),
+    load: once(() => import("./graph-command-rules.ts")),
   },
   checkConfig,
   regionDeps: (machine) => ({
     conflictStore: listsConflicts(machine) ? machine : undefined,
     async encodeResolution(id, choice) {
-      const { encodeResolution } = await import("../../storage/crdt/codec/region-commands.js");
+      const { encodeResolution } = await import("../../storage/crdt/codec/region-commands.ts");
       return encodeResolution(id, choice, (await machine.format?.())?.level ?? 0);
     },
   }),
-  openAdminService: async (deps) => (await import("./admin-service.js")).openService(deps),
-  offline: () => import("./stopped-graph.js"),
+  openAdminService: async (deps) => (await import("./admin-service.ts")).openService(deps),
+  offline: () => import("./stopped-graph.ts"),
 } satisfies StateKind;
 
 function listsConflicts(machine: StateMachine): machine is StateMachine & ConflictReads {

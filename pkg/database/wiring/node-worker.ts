@@ -1,9 +1,9 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { trimAllocator } from "../../runtime/node/trim-allocator.js";
-import type { WriterWorkerData } from "../../storage/index.js";
-import { serveSharedWriter } from "../../storage/threads/serve-shared-writer.js";
-import type { ReplicationSetup } from "../../wiring/worker-messages.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { trimAllocator } from "../../runtime/node/trim-allocator.ts";
+import type { WriterWorkerData } from "../../storage/index.ts";
+import { serveSharedWriter } from "../../storage/threads/serve-shared-writer.ts";
+import type { ReplicationSetup } from "../../wiring/worker-messages.ts";
 
 collectOnRequest(trimAllocator);
 
@@ -15,7 +15,7 @@ collectOnRequest(trimAllocator);
 serveSharedWriter<ReplicationSetup>(
   workerData as WriterWorkerData,
   async (stateMachine, setup, port: MessagePort) => {
-    const { runReplication } = await import("../../wiring/run-replication.js");
+    const { runReplication } = await import("../../wiring/run-replication.ts");
     await runReplication(setup, stateMachine, port);
   },
 );

@@ -1,25 +1,25 @@
 import { existsSync, renameSync } from "node:fs";
 import { dirname } from "node:path";
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { databaseFile, walDirectory } from "../../data-dir/layout.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { databaseFile, walDirectory } from "../../data-dir/layout.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
 import {
   boundProblem,
   listSetAside,
   SET_ASIDE_HINT,
-} from "../../replication/set-aside/inventory.js";
-import type { Logger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { syncDirectoryNow } from "../../runtime/node/sync-path.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.js";
-import type { SqliteStorage } from "../../storage/index.js";
-import { openRegionStorage } from "../../storage/open-region-storage.js";
-import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
-import { firstIndexOf } from "../../wal/index.js";
+} from "../../replication/set-aside/inventory.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { syncDirectoryNow } from "../../runtime/node/sync-path.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import type { Resolver } from "../../storage/crdt/conflicts/conflict-resolver.ts";
+import type { SqliteStorage } from "../../storage/index.ts";
+import { openRegionStorage } from "../../storage/open-region-storage.ts";
+import { openSqliteStorage } from "../../storage/open-sqlite-storage.ts";
+import { firstIndexOf } from "../../wal/index.ts";
 
 /**
  * Opens the storage of the configured mode. A corrupt store is moved aside if it can be rebuilt,

@@ -1,20 +1,20 @@
 import nodeCluster from "node:cluster";
-import { closeAllInOrder, type NodeId } from "../../base/index.js";
-import type { Config, HostPort } from "../../config/index.js";
-import { resolveIdentity } from "../../data-dir/identity.js";
-import { describeFailure, fromErrorData } from "../../replication/index.js";
-import { listenError } from "../../replication/listen-error.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { Listener, TlsOptions } from "../../runtime/index.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { readLog } from "../../wal/index.js";
-import { checkStateKind } from "../../wiring/kinds/check-kind.js";
-import { toHaSetup } from "../../wiring/modes/ha-setup.js";
-import { checkKeepsPrimaryRegion, checkModeChange } from "../../wiring/modes/mode-change.js";
-import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "../../wiring/modes/node-setup.js";
-import { nodeSystem } from "../../wiring/node-system.js";
-import { checkStoreMode } from "./check-store-mode.js";
-import { GRAPH_KIND } from "./graph-kind.js";
+import { closeAllInOrder, type NodeId } from "../../base/index.ts";
+import type { Config, HostPort } from "../../config/index.ts";
+import { resolveIdentity } from "../../data-dir/identity.ts";
+import { describeFailure, fromErrorData } from "../../replication/index.ts";
+import { listenError } from "../../replication/listen-error.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { Listener, TlsOptions } from "../../runtime/index.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import { readLog } from "../../wal/index.ts";
+import { checkStateKind } from "../../wiring/kinds/check-kind.ts";
+import { toHaSetup } from "../../wiring/modes/ha-setup.ts";
+import { checkKeepsPrimaryRegion, checkModeChange } from "../../wiring/modes/mode-change.ts";
+import { crossRegionNodeId, type NodeSetup, toNodeSetup } from "../../wiring/modes/node-setup.ts";
+import { nodeSystem } from "../../wiring/node-system.ts";
+import { checkStoreMode } from "./check-store-mode.ts";
+import { GRAPH_KIND } from "./graph-kind.ts";
 
 export interface PreflightOptions {
   /** The client listeners that startup requires; undefined if no clients are served. */

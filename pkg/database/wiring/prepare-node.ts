@@ -1,12 +1,12 @@
-import type { Config } from "../../config/index.js";
-import { type Logger, silentLogger } from "../../runtime/index.js";
-import type { SqliteStorage } from "../../storage/index.js";
-import type { NodeOptions } from "../../wiring/create-replicator.js";
-import { openNode, type Replica, withReplica } from "../../wiring/open-node.js";
-import type { ResolverOption } from "../service/resolver-option.js";
-import { GRAPH_KIND } from "./graph-kind.js";
-import { openStorage } from "./open-storage.js";
-import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.js";
+import type { Config } from "../../config/index.ts";
+import { type Logger, silentLogger } from "../../runtime/index.ts";
+import type { SqliteStorage } from "../../storage/index.ts";
+import type { NodeOptions } from "../../wiring/create-replicator.ts";
+import { openNode, type Replica, withReplica } from "../../wiring/open-node.ts";
+import type { ResolverOption } from "../service/resolver-option.ts";
+import { GRAPH_KIND } from "./graph-kind.ts";
+import { openStorage } from "./open-storage.ts";
+import { checkThreadPrograms, type PreflightOptions, preflight } from "./preflight.ts";
 
 export interface PrepareNodeOptions extends NodeOptions, ResolverOption {
   readonly listeners?: PreflightOptions["listeners"];
@@ -40,7 +40,7 @@ export async function prepareNode(
   checkThreadPrograms(loaded);
   return openNode(loaded, { ...options, logger: parent }, async (system, onClosed) => {
     if (loaded.backup.restoreIfEmpty === true) {
-      const { restoreIfEmpty } = await import("./restore-if-empty.js");
+      const { restoreIfEmpty } = await import("./restore-if-empty.ts");
       await restoreIfEmpty(loaded, parent, system, options.stopping);
     }
     const bindsClusterPort = options.network === undefined;

@@ -1,19 +1,19 @@
 import { existsSync, rmSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
-import { replay } from "../../backup/recovery/replay.js";
-import type { Config } from "../../config/index.js";
-import { databaseFile, directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
-import { RestoreTarget } from "../../data-dir/restore-target.js";
-import { STORED_GRAPH } from "../../data-dir/stored-kinds.js";
-import type { StateMachine } from "../../replication/ports/index.js";
-import { fileStamp } from "../../replication/set-aside/inventory.js";
-import type { Logger } from "../../runtime/index.js";
-import { systemClock } from "../../runtime/node/time.js";
-import type { NodeSystem } from "../../wiring/node-system.js";
-import { checkBackup } from "../../wiring/restore/backup-check.js";
-import { awaitFounding, isRestoreDeferred } from "../../wiring/restore/empty-cluster.js";
-import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.js";
-import { stageNode } from "./stage-node.js";
+import { replay } from "../../backup/recovery/replay.ts";
+import type { Config } from "../../config/index.ts";
+import { databaseFile, directoriesIn, FILES, walDirectory } from "../../data-dir/layout.ts";
+import { RestoreTarget } from "../../data-dir/restore-target.ts";
+import { STORED_GRAPH } from "../../data-dir/stored-kinds.ts";
+import type { StateMachine } from "../../replication/ports/index.ts";
+import { fileStamp } from "../../replication/set-aside/inventory.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import type { NodeSystem } from "../../wiring/node-system.ts";
+import { checkBackup } from "../../wiring/restore/backup-check.ts";
+import { awaitFounding, isRestoreDeferred } from "../../wiring/restore/empty-cluster.ts";
+import { takeBackupOver, withBackup } from "../../wiring/restore/restore-if-empty.ts";
+import { stageNode } from "./stage-node.ts";
 
 /**
  * BK-12: restores the backup into a node that has neither a store nor a log. The caller

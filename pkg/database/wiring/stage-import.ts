@@ -1,11 +1,11 @@
-import { type Position, toLogIndex, toTerm } from "../../base/index.js";
-import type { History } from "../../replication/history/index.js";
-import { nodeSystem } from "../../wiring/node-system.js";
+import { type Position, toLogIndex, toTerm } from "../../base/index.ts";
+import type { History } from "../../replication/history/index.ts";
+import { nodeSystem } from "../../wiring/node-system.ts";
 import {
   type ReplicationOptions,
   type StagedNode,
   stageReplication,
-} from "../../wiring/restore/stage-replication.js";
+} from "../../wiring/restore/stage-replication.ts";
 
 /**
  * The position of a store that was imported offline. The log begins after it, so other members

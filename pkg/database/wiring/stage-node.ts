@@ -1,18 +1,18 @@
-import type { Position } from "../../base/index.js";
-import { databaseFile } from "../../data-dir/layout.js";
-import type { History } from "../../replication/history/index.js";
-import { requireSpace } from "../../replication/ports/disk-space.js";
-import type { SqliteStorage } from "../../storage/index.js";
-import { openRegionStorage } from "../../storage/open-region-storage.js";
-import { openSqliteStorage } from "../../storage/open-sqlite-storage.js";
-import { renameCluster } from "../../storage/sqlite/rename-cluster.js";
-import { nodeSystem } from "../../wiring/node-system.js";
+import type { Position } from "../../base/index.ts";
+import { databaseFile } from "../../data-dir/layout.ts";
+import type { History } from "../../replication/history/index.ts";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
+import type { SqliteStorage } from "../../storage/index.ts";
+import { openRegionStorage } from "../../storage/open-region-storage.ts";
+import { openSqliteStorage } from "../../storage/open-sqlite-storage.ts";
+import { renameCluster } from "../../storage/sqlite/rename-cluster.ts";
+import { nodeSystem } from "../../wiring/node-system.ts";
 import {
   type ReplicationOptions,
   type StagedNode,
   type StageSystem,
   stageReplication,
-} from "../../wiring/restore/stage-replication.js";
+} from "../../wiring/restore/stage-replication.ts";
 
 type Model = "graph" | "region";
 type OpenStorage = (path: string, clusterId: string) => Promise<SqliteStorage>;

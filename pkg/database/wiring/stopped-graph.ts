@@ -1,14 +1,14 @@
 /** The `OfflineAccess` of a graph. */
 
-import { NO_POSITION } from "../../base/index.js";
-import { type DataDirectories, databaseFile } from "../../data-dir/layout.js";
-import { type ContentCheck, nameOfKey } from "../../replication/ports/index.js";
-import type { SqliteStorage } from "../../storage/index.js";
-import { keepingLayout } from "../../storage/migrations/convert-store.js";
-import { isRegionFileError } from "../../storage/sqlite/schema.js";
-import type { OfflineAccess } from "../../wiring/kinds/state-kind.js";
-import { setAside as setFileAside } from "./open-storage.js";
-import { OPEN_STORAGE } from "./stage-node.js";
+import { NO_POSITION } from "../../base/index.ts";
+import { type DataDirectories, databaseFile } from "../../data-dir/layout.ts";
+import { type ContentCheck, nameOfKey } from "../../replication/ports/index.ts";
+import type { SqliteStorage } from "../../storage/index.ts";
+import { keepingLayout } from "../../storage/migrations/convert-store.ts";
+import { isRegionFileError } from "../../storage/sqlite/schema.ts";
+import type { OfflineAccess } from "../../wiring/kinds/state-kind.ts";
+import { setAside as setFileAside } from "./open-storage.ts";
+import { OPEN_STORAGE } from "./stage-node.ts";
 
 export const withState: OfflineAccess["withState"] = (node, use) => {
   const open = async (path: string) => {

@@ -3,9 +3,9 @@
  * The caller passes the barrier before each step, and reports the paths that had an event since the last.
  */
 
-import { invariant } from "../../base/index.js";
-import { FILE_RULES, type FileRules } from "./rules.js";
-import type { Reading } from "./view.js";
+import { invariant } from "../../base/index.ts";
+import { FILE_RULES, type FileRules } from "./rules.ts";
+import type { Reading } from "./view.ts";
 
 /** Readings with the instance running, and then with it suspended. */
 const ROUNDS_MAX = 3;

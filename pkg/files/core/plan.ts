@@ -3,8 +3,8 @@
  * wrote or published, and its disk. The steps are ordered so that a crash between any two loses nothing.
  */
 
-import { FILE_RULES, type FileRules } from "./rules.js";
-import type { Content, PathView, StartView } from "./view.js";
+import { FILE_RULES, type FileRules } from "./rules.ts";
+import type { Content, PathView, StartView } from "./view.ts";
 
 /**
  * - `keep logged`: copies the log's content to the set-aside directory.

@@ -1,6 +1,6 @@
 /** The decisions on which a file's survival depends. Simulations replace each with a bug. */
 
-import type { PathView, StartView } from "./view.js";
+import type { PathView, StartView } from "./view.ts";
 
 export const FILE_RULES = {
   /** FS-1: only the application's own change of a logged file makes that content obsolete. */

@@ -1,11 +1,11 @@
 import { mkdirSync } from "node:fs";
 import path from "node:path";
-import type { Connection } from "../../sqlite/file/connection.js";
-import { LoggedFiles } from "../../sqlite/file/file-tables.js";
-import { nameOf } from "../../sqlite/format/files.js";
-import { rootIn } from "./set-aside.js";
-import { visibleFiles } from "./visible-files.js";
-import { createParents, writeContent } from "./write-disk.js";
+import type { Connection } from "../../sqlite/file/connection.ts";
+import { LoggedFiles } from "../../sqlite/file/file-tables.ts";
+import { nameOf } from "../../sqlite/format/files.ts";
+import { rootIn } from "./set-aside.ts";
+import { visibleFiles } from "./visible-files.ts";
+import { createParents, writeContent } from "./write-disk.ts";
 
 /**
  * Writes the files of a replica to a new directory, with one entry for each listed path.

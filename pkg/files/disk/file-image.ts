@@ -1,11 +1,11 @@
 /** The content of a file as the log has it: for a database, with its WAL file applied. */
 
 import { closeSync, fstatSync, readlinkSync, type Stats } from "node:fs";
-import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
-import { FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
-import { ChangedMeanwhile, isPaged, openToRead, type Pause, readAt } from "./read-disk.js";
-import { sizeWithoutSuperJournal } from "./super-journal.js";
-import { type WalCursor, WalFile, type WalPages } from "./wal-file.js";
+import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.ts";
+import { FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.ts";
+import { ChangedMeanwhile, isPaged, openToRead, type Pause, readAt } from "./read-disk.ts";
+import { sizeWithoutSuperJournal } from "./super-journal.ts";
+import { type WalCursor, WalFile, type WalPages } from "./wal-file.ts";
 
 export class FileImage {
   readonly stats: Stats;

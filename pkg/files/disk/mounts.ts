@@ -1,5 +1,5 @@
 import { readFileSync } from "node:fs";
-import { isInside } from "../path-rules.js";
+import { isInside } from "../path-rules.ts";
 
 /** What is mounted on each mount point. Empty without `/proc`. */
 export function readMounts(): Map<string, string> {

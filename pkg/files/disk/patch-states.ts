@@ -1,10 +1,10 @@
 /** FS-1: after an interrupted patch, tells the half-patched file from one that was changed since. */
 
 import { closeSync } from "node:fs";
-import { chunkCount, sumOf } from "../../sqlite/format/file-digest.js";
-import { FILE_BLOCK_BYTES, FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.js";
-import { FileImage } from "./file-image.js";
-import { openToRead, type Pause, readAt } from "./read-disk.js";
+import { chunkCount, sumOf } from "../../sqlite/format/file-digest.ts";
+import { FILE_BLOCK_BYTES, FILE_CHUNK_BYTES, type FileContent } from "../../sqlite/format/files.ts";
+import { FileImage } from "./file-image.ts";
+import { openToRead, type Pause, readAt } from "./read-disk.ts";
 
 /** A state is the low bits of a file's digest. */
 const STATE_BITS = 52;

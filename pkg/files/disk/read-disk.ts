@@ -1,7 +1,7 @@
 /** Looks at the application's files. No function follows a symbolic link, opens SQLite or takes a lock. */
 
 import { closeSync, constants, lstatSync, openSync, readSync, type Stats } from "node:fs";
-import { codeOf } from "../../runtime/node/system-error.js";
+import { codeOf } from "../../runtime/node/system-error.ts";
 
 export const SIDE_FILES = ["-wal", "-shm", "-journal"] as const;
 

@@ -15,13 +15,13 @@ import {
   rmSync,
 } from "node:fs";
 import path from "node:path";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import { codeOf } from "../../runtime/node/system-error.js";
-import { systemClock } from "../../runtime/node/time.js";
-import type { FileContent, FilePath } from "../../sqlite/format/files.js";
-import { statOf } from "./read-disk.js";
-import { sideFilesOf } from "./side-files.js";
-import { type ChunkSource, createParents, writeContent } from "./write-disk.js";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.ts";
+import { codeOf } from "../../runtime/node/system-error.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import type { FileContent, FilePath } from "../../sqlite/format/files.ts";
+import { statOf } from "./read-disk.ts";
+import { sideFilesOf } from "./side-files.ts";
+import { type ChunkSource, createParents, writeContent } from "./write-disk.ts";
 
 /** The sets of versions that a publication has replaced, and of those that an operator has published. */
 const REPLACED = "-replaced";

@@ -1,9 +1,9 @@
 /** Tells SQLite's files from others with such names, by their bytes. */
 
 import type { Stats } from "node:fs";
-import { unitOf } from "../core/cut.js";
-import { headOf, isPaged, statOf } from "./read-disk.js";
-import { WalFile } from "./wal-file.js";
+import { unitOf } from "../core/cut.ts";
+import { headOf, isPaged, statOf } from "./read-disk.ts";
+import { WalFile } from "./wal-file.ts";
 
 const SQLITE_HEADER = "SQLite format 3\0";
 /** Until it is synced, and after a commit in some modes, a journal begins with zeros. */

@@ -4,7 +4,7 @@
  * it is on every other member. Without the name, each member rolls back.
  */
 
-import { statOf } from "./read-disk.js";
+import { statOf } from "./read-disk.ts";
 
 const MAGIC = "d9d505f920a163d7";
 /** A page number precedes the name. Its length, its checksum and the magic follow it. */

@@ -1,8 +1,8 @@
 /** The logged files that a disk can have. */
 
-import type { LoggedFile, LoggedFiles } from "../../sqlite/file/file-tables.js";
-import { type FileContent, type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.js";
-import { unitOf } from "../core/cut.js";
+import type { LoggedFile, LoggedFiles } from "../../sqlite/file/file-tables.ts";
+import { type FileContent, type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.ts";
+import { unitOf } from "../core/cut.ts";
 
 /**
  * A union, or a crash below level 14, can leave a path below a file in the log. No disk can have

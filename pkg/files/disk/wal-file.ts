@@ -2,7 +2,7 @@
 
 import { closeSync, fstatSync } from "node:fs";
 import { endianness } from "node:os";
-import { ChangedMeanwhile, headOf, openToRead, readAt, statOf } from "./read-disk.js";
+import { ChangedMeanwhile, headOf, openToRead, readAt, statOf } from "./read-disk.ts";
 
 const HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;

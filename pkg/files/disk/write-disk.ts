@@ -18,14 +18,14 @@ import {
   writeSync,
 } from "node:fs";
 import path from "node:path";
-import { codeOf, systemError } from "../../runtime/node/system-error.js";
-import { CorruptFiles } from "../../sqlite/file/file-tables.js";
-import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.js";
-import type { FileContent } from "../../sqlite/format/files.js";
-import { OWN_PREFIX } from "../listed-paths.js";
-import { randomName } from "../random-name.js";
-import { type Pause, statOf } from "./read-disk.js";
-import { sideFilesOf } from "./side-files.js";
+import { codeOf, systemError } from "../../runtime/node/system-error.ts";
+import { CorruptFiles } from "../../sqlite/file/file-tables.ts";
+import { ContentCheck, chunkCount } from "../../sqlite/format/file-digest.ts";
+import type { FileContent } from "../../sqlite/format/files.ts";
+import { OWN_PREFIX } from "../listed-paths.ts";
+import { randomName } from "../random-name.ts";
+import { type Pause, statOf } from "./read-disk.ts";
+import { sideFilesOf } from "./side-files.ts";
 
 export const TEMPORARY_PREFIX = `${OWN_PREFIX}part-`;
 const PATH_BYTES_MAX = process.platform === "linux" ? 4_095 : 1_023;

@@ -1,13 +1,13 @@
 /** In the node's thread: begins and ends the held output of an instance, and reports on it. */
 
-import { PROBLEM_KINDS, problemIf } from "../../replication/catalogue.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { OUTPUT_LIMITS } from "../output/limits.js";
-import { OUTPUT_VARIABLE } from "../output/protocol.js";
-import { OutputState } from "../thread/output-state.js";
-import type { FilesThread } from "../thread/start-thread.js";
+import { PROBLEM_KINDS, problemIf } from "../../replication/catalogue.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { OUTPUT_LIMITS } from "../output/limits.ts";
+import { OUTPUT_VARIABLE } from "../output/protocol.ts";
+import { OutputState } from "../thread/output-state.ts";
+import type { FilesThread } from "../thread/start-thread.ts";
 
 export interface OutputDeps {
   readonly calls: FilesThread["calls"];

@@ -1,9 +1,9 @@
-import { sh } from "../../base/shell.js";
-import { problemIf } from "../../replication/catalogue.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { FileSettings } from "../listed-paths.js";
-import type { Fault, MemberStatus } from "../protocol.js";
+import { sh } from "../../base/shell.ts";
+import { problemIf } from "../../replication/catalogue.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { FileSettings } from "../listed-paths.ts";
+import type { Fault, MemberStatus } from "../protocol.ts";
 
 /** The response of `GET /admin/files`. */
 export interface FilesStatus extends MemberStatus {

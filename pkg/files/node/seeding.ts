@@ -1,12 +1,12 @@
 /** A listed path that is new to the log gets the union of the files of the members that are present. */
 
-import { messageOf } from "../../base/message-of.js";
-import type { MemberCalls, MemberResponse } from "../../replication/client/member-calls.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { delay, type Logger } from "../../runtime/index.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import { FILE_LIMITS } from "../limits.js";
-import { randomName } from "../random-name.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { MemberCalls, MemberResponse } from "../../replication/client/member-calls.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { delay, type Logger } from "../../runtime/index.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { randomName } from "../random-name.ts";
 
 /** The topic, the request and the response are a peer format. */
 const TOPIC = "files seed";

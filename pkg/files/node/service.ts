@@ -1,28 +1,28 @@
 /** In the node's thread: decides the phase of the files from the leadership, and sends their entries. */
 
 import { existsSync } from "node:fs";
-import { messageOf } from "../../base/message-of.js";
-import type { FloorGate } from "../../replication/client/floor-gate.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { sendAdminCommand } from "../../replication/client/send.js";
-import { reportStateProblems } from "../../replication/client/state-problems.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { isBelowFloor } from "../../replication/ports/format-level.js";
-import { type Cancel, delay, type Logger } from "../../runtime/index.js";
-import { sendSignal } from "../../runtime/node/processes.js";
-import { repeatInBackground, systemClock, systemTimers } from "../../runtime/node/time.js";
-import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.js";
-import type { FilesEntry } from "../../sqlite/format/files.js";
-import type { SqliteMachine } from "../../sqlite/replica/machine.js";
-import type { Sender } from "../../sqlite/session/sender.js";
-import { hasSqliteHeader } from "../disk/side-files.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { FileSettings } from "../listed-paths.js";
-import type { Leadership, MemberStatus, SendOptions } from "../protocol.js";
-import type { ListedFile, SetAsideEntry } from "../thread/listing.js";
-import { type FilesThread, startFilesThread } from "../thread/start-thread.js";
-import { type FilesStatus, problemsOf } from "./problems.js";
-import { Seeding } from "./seeding.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { FloorGate } from "../../replication/client/floor-gate.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { sendAdminCommand } from "../../replication/client/send.ts";
+import { reportStateProblems } from "../../replication/client/state-problems.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { isBelowFloor } from "../../replication/ports/format-level.ts";
+import { type Cancel, delay, type Logger } from "../../runtime/index.ts";
+import { sendSignal } from "../../runtime/node/processes.ts";
+import { repeatInBackground, systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.ts";
+import type { FilesEntry } from "../../sqlite/format/files.ts";
+import type { SqliteMachine } from "../../sqlite/replica/machine.ts";
+import type { Sender } from "../../sqlite/session/sender.ts";
+import { hasSqliteHeader } from "../disk/side-files.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { FileSettings } from "../listed-paths.ts";
+import type { Leadership, MemberStatus, SendOptions } from "../protocol.ts";
+import type { ListedFile, SetAsideEntry } from "../thread/listing.ts";
+import { type FilesThread, startFilesThread } from "../thread/start-thread.ts";
+import { type FilesStatus, problemsOf } from "./problems.ts";
+import { Seeding } from "./seeding.ts";
 
 /** How long `synchronize` waits for a leader. */
 const LEADER_WAIT_MS = 15_000;

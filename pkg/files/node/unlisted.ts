@@ -1,14 +1,14 @@
 /** In the node's thread: tells the preload what to refuse, and reports the unlisted writes. */
 
 import { constants, existsSync, renameSync, statSync, writeFileSync } from "node:fs";
-import { problem } from "../../replication/catalogue.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import type { Cancel, Logger } from "../../runtime/index.js";
-import { processStartMs } from "../../runtime/node/host-process.js";
-import { repeatInBackground, systemClock } from "../../runtime/node/time.js";
-import { FILE_LIMITS } from "../limits.js";
-import { isInside, ListedPaths } from "../listed-paths.js";
-import { type Diagnosis, diagnose, isCurrent, uncoveredFindings } from "../unlisted/findings.js";
+import { problem } from "../../replication/catalogue.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import type { Cancel, Logger } from "../../runtime/index.ts";
+import { processStartMs } from "../../runtime/node/host-process.ts";
+import { repeatInBackground, systemClock } from "../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { isInside, ListedPaths } from "../listed-paths.ts";
+import { type Diagnosis, diagnose, isCurrent, uncoveredFindings } from "../unlisted/findings.ts";
 import {
   appendFindings,
   attempt,
@@ -17,8 +17,8 @@ import {
   POLICY_VARIABLE,
   type WritePolicy,
   type WriteState,
-} from "../unlisted/record.js";
-import { scanForChanges } from "../unlisted/scan.js";
+} from "../unlisted/record.ts";
+import { scanForChanges } from "../unlisted/scan.ts";
 
 /** The state is overwritten in place, which a full disk allows. */
 const STATE_BYTES = 128;

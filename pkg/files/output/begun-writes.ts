@@ -4,9 +4,9 @@
  */
 
 import fs from "node:fs";
-import { nextTurn, systemTimers } from "../../runtime/node/time.js";
-import { isReplicated } from "../unlisted/guard-calls.js";
-import { OUTPUT_LIMITS } from "./limits.js";
+import { nextTurn, systemTimers } from "../../runtime/node/time.ts";
+import { isReplicated } from "../unlisted/guard-calls.ts";
+import { OUTPUT_LIMITS } from "./limits.ts";
 
 type Call = (...args: unknown[]) => unknown;
 

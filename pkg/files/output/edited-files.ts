@@ -4,9 +4,9 @@
  */
 
 import fs from "node:fs";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { absolute, isLargeFile } from "./large-writes.js";
-import type { OutputLink } from "./link.js";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { absolute, isLargeFile } from "./large-writes.ts";
+import type { OutputLink } from "./link.ts";
 
 type Call = (...args: unknown[]) => unknown;
 

@@ -1,12 +1,12 @@
 import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
-import { FILES_VARIABLE } from "../../runtime/node/writer-mark.js";
-import { trackBegunWrites } from "./begun-writes.js";
-import { reportEdits } from "./edited-files.js";
-import { holdSockets } from "./hold-sockets.js";
-import { paceLargeWrites } from "./large-writes.js";
-import { OutputLink } from "./link.js";
-import { OUTPUT_VARIABLE } from "./protocol.js";
+import { FILES_VARIABLE } from "../../runtime/node/writer-mark.ts";
+import { trackBegunWrites } from "./begun-writes.ts";
+import { reportEdits } from "./edited-files.ts";
+import { holdSockets } from "./hold-sockets.ts";
+import { paceLargeWrites } from "./large-writes.ts";
+import { OutputLink } from "./link.ts";
+import { OUTPUT_VARIABLE } from "./protocol.ts";
 
 /** In each thread of an instance with listed files: holds its output until its changes are logged. */
 export function holdOutput(): void {

@@ -4,7 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
-import type { OutputLink } from "./link.js";
+import type { OutputLink } from "./link.ts";
 import {
   type Callback,
   type Chunk,
@@ -12,7 +12,7 @@ import {
   SocketQueue,
   type StreamHandle,
   writeNow,
-} from "./socket-queue.js";
+} from "./socket-queue.ts";
 
 /** On a handle. */
 const QUEUE = Symbol("held output");

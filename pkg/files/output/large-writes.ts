@@ -9,10 +9,10 @@ import type { FileHandle } from "node:fs/promises";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { callbackify, promisify } from "node:util";
-import { isReplicated } from "../unlisted/guard-calls.js";
-import { OUTPUT_LIMITS } from "./limits.js";
-import type { OutputLink } from "./link.js";
-import { PacedFile } from "./paced-file.js";
+import { isReplicated } from "../unlisted/guard-calls.ts";
+import { OUTPUT_LIMITS } from "./limits.ts";
+import type { OutputLink } from "./link.ts";
+import { PacedFile } from "./paced-file.ts";
 
 type Data = string | NodeJS.ArrayBufferView;
 type Chunks = Iterable<Data> | AsyncIterable<Data>;

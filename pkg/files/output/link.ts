@@ -1,13 +1,13 @@
 import { readSync, writeSync } from "node:fs";
 import type { Socket } from "node:net";
 import { StringDecoder } from "node:string_decoder";
-import { messageOf } from "../../base/message-of.js";
-import { dialLocal } from "../../runtime/node/local-socket.js";
-import { codeOf } from "../../runtime/node/system-error.js";
-import { repeatInBackground, systemTimers } from "../../runtime/node/time.js";
-import { afterBegunWrites } from "./begun-writes.js";
-import { OUTPUT_LIMITS } from "./limits.js";
-import { encodeLine, lineDecoder, type NodeMessage, type ThreadMessage } from "./protocol.js";
+import { messageOf } from "../../base/message-of.ts";
+import { dialLocal } from "../../runtime/node/local-socket.ts";
+import { codeOf } from "../../runtime/node/system-error.ts";
+import { repeatInBackground, systemTimers } from "../../runtime/node/time.ts";
+import { afterBegunWrites } from "./begun-writes.ts";
+import { OUTPUT_LIMITS } from "./limits.ts";
+import { encodeLine, lineDecoder, type NodeMessage, type ThreadMessage } from "./protocol.ts";
 
 /** It must not call the application, which could use the link again. */
 export interface Waiter {

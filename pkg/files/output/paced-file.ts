@@ -4,11 +4,11 @@
  */
 
 import { closeSync, fstatSync, openSync, readFileSync } from "node:fs";
-import { isReplicated } from "../unlisted/guard-calls.js";
-import { attempt } from "../unlisted/record.js";
-import { OUTPUT_LIMITS } from "./limits.js";
-import type { OutputLink } from "./link.js";
-import { SEQUENTIAL_FLAGS } from "./protocol.js";
+import { isReplicated } from "../unlisted/guard-calls.ts";
+import { attempt } from "../unlisted/record.ts";
+import { OUTPUT_LIMITS } from "./limits.ts";
+import type { OutputLink } from "./link.ts";
+import { SEQUENTIAL_FLAGS } from "./protocol.ts";
 
 /** Of all large files of this thread, since one of them last waited for a cut. */
 let unloggedBytes = 0;

@@ -1,10 +1,10 @@
 import { AsyncResource } from "node:async_hooks";
 import { Socket } from "node:net";
-import type { Cancel } from "../../runtime/index.js";
-import { systemError } from "../../runtime/node/system-error.js";
-import { nextTick, repeatInBackground, systemTimers } from "../../runtime/node/time.js";
-import { OUTPUT_LIMITS } from "./limits.js";
-import type { OutputLink, Waiter } from "./link.js";
+import type { Cancel } from "../../runtime/index.ts";
+import { systemError } from "../../runtime/node/system-error.ts";
+import { nextTick, repeatInBackground, systemTimers } from "../../runtime/node/time.ts";
+import { OUTPUT_LIMITS } from "./limits.ts";
+import type { OutputLink, Waiter } from "./link.ts";
 
 export type Callback = (error?: Error | null) => void;
 

@@ -2,16 +2,16 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { codeOf } from "../../runtime/node/system-error.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { type FileContent, nameOf } from "../../sqlite/format/files.js";
-import { unitOf } from "../core/cut.js";
-import { type Pause, SIDE_FILES, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
-import { isApplied } from "../disk/side-files.js";
-import { TEMPORARY_PREFIX } from "../disk/write-disk.js";
-import type { MemberDeps } from "./deps.js";
-import { LostDirectory, type Place, statPlace } from "./directories.js";
-import { HAS_ORDERED_EVENTS, Watcher } from "./watcher.js";
+import { codeOf } from "../../runtime/node/system-error.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { type FileContent, nameOf } from "../../sqlite/format/files.ts";
+import { unitOf } from "../core/cut.ts";
+import { type Pause, SIDE_FILES, type Stamp, stampOf, statOf } from "../disk/read-disk.ts";
+import { isApplied } from "../disk/side-files.ts";
+import { TEMPORARY_PREFIX } from "../disk/write-disk.ts";
+import type { MemberDeps } from "./deps.ts";
+import { LostDirectory, type Place, statPlace } from "./directories.ts";
+import { HAS_ORDERED_EVENTS, Watcher } from "./watcher.ts";
 
 const ENTRIES_PER_PAUSE = 200;
 const WATCH_LIMITS: Readonly<Record<string, string>> = {

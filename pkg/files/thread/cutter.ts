@@ -1,32 +1,32 @@
 /** Performs the steps of a cut, and logs what it holds. */
 
 import { getHeapStatistics } from "node:v8";
-import { invariant } from "../../base/index.js";
-import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
-import { collectThisThread } from "../../runtime/node/garbage-collection.js";
-import { nextTurn, systemClock } from "../../runtime/node/time.js";
-import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.js";
+import { invariant } from "../../base/index.ts";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.ts";
+import { collectThisThread } from "../../runtime/node/garbage-collection.ts";
+import { nextTurn, systemClock } from "../../runtime/node/time.ts";
+import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.ts";
 import {
   chunksOf,
   type FileContent,
   type FilesEntry,
   isRegular,
   nameOf,
-} from "../../sqlite/format/files.js";
-import { type Cut, newCut, stepCut } from "../core/cut.js";
-import { type Growth, pastLimits } from "../core/growth.js";
-import { ChangedMeanwhile, isPaged, type Pause } from "../disk/read-disk.js";
-import { belongsToDatabase } from "../disk/side-files.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { Fault } from "../protocol.js";
-import type { MemberDeps } from "./deps.js";
-import { LostDirectory, type Place, statPlace } from "./directories.js";
-import { type KnownBlocks, partsOf, wholeOf } from "./patches.js";
-import { PathReader, type PathReading, type ReadContext } from "./path-reader.js";
-import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.js";
-import { Superseded } from "./replica-access.js";
-import { Spool } from "./spool.js";
-import type { Stager } from "./stager.js";
+} from "../../sqlite/format/files.ts";
+import { type Cut, newCut, stepCut } from "../core/cut.ts";
+import { type Growth, pastLimits } from "../core/growth.ts";
+import { ChangedMeanwhile, isPaged, type Pause } from "../disk/read-disk.ts";
+import { belongsToDatabase } from "../disk/side-files.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { Fault } from "../protocol.ts";
+import type { MemberDeps } from "./deps.ts";
+import { LostDirectory, type Place, statPlace } from "./directories.ts";
+import { type KnownBlocks, partsOf, wholeOf } from "./patches.ts";
+import { PathReader, type PathReading, type ReadContext } from "./path-reader.ts";
+import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.ts";
+import { Superseded } from "./replica-access.ts";
+import { Spool } from "./spool.ts";
+import type { Stager } from "./stager.ts";
 
 /** A round of reading that takes longer is repeated beside the instance. */
 const LONG_ROUND_MS = 50;

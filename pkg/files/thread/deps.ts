@@ -1,10 +1,10 @@
-import type { SetAside } from "../disk/set-aside.js";
-import type { Fault, FilesHost, Transfer } from "../protocol.js";
-import type { Directories } from "./directories.js";
-import type { PowerLoss } from "./power-loss.js";
-import type { FileRecord } from "./record.js";
-import type { ReplicaAccess } from "./replica-access.js";
-import type { Writers } from "./writers.js";
+import type { SetAside } from "../disk/set-aside.ts";
+import type { Fault, FilesHost, Transfer } from "../protocol.ts";
+import type { Directories } from "./directories.ts";
+import type { PowerLoss } from "./power-loss.ts";
+import type { FileRecord } from "./record.ts";
+import type { ReplicaAccess } from "./replica-access.ts";
+import type { Writers } from "./writers.ts";
 
 /** What outlasts the phases of a member. */
 export interface MemberDeps {

@@ -2,14 +2,14 @@
 
 import { readdirSync, type Stats } from "node:fs";
 import path from "node:path";
-import { ReplicationError } from "../../replication/errors.js";
-import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.js";
-import { unitOf } from "../core/cut.js";
-import { mountIdOf, readMounts } from "../disk/mounts.js";
-import { statOf } from "../disk/read-disk.js";
-import { isInside, type ListedPaths } from "../listed-paths.js";
-import type { FileRecord } from "./record.js";
-import { ABSENT, Root } from "./root.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.ts";
+import { unitOf } from "../core/cut.ts";
+import { mountIdOf, readMounts } from "../disk/mounts.ts";
+import { statOf } from "../disk/read-disk.ts";
+import { isInside, type ListedPaths } from "../listed-paths.ts";
+import type { FileRecord } from "./record.ts";
+import { ABSENT, Root } from "./root.ts";
 
 export interface Place extends FilePath {
   readonly listed: Root;

@@ -1,22 +1,22 @@
 /** Reads what has changed in one regular file: by its WAL file, from its former end, or whole. */
 
-import { chunkCount, hashOf } from "../../sqlite/format/file-digest.js";
+import { chunkCount, hashOf } from "../../sqlite/format/file-digest.ts";
 import {
   FILE_BLOCK_BYTES,
   FILE_CHUNK_BYTES,
   type FileContent,
   nameOf,
-} from "../../sqlite/format/files.js";
-import { describe, type FileImage } from "../disk/file-image.js";
-import type { Pause } from "../disk/read-disk.js";
-import { belongsToDatabase } from "../disk/side-files.js";
-import type { WalCursor } from "../disk/wal-file.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { MemberDeps } from "./deps.js";
-import type { Place } from "./directories.js";
-import { type Edits, rangesOf } from "./patches.js";
-import { checkSpace } from "./publisher.js";
-import type { Spool } from "./spool.js";
+} from "../../sqlite/format/files.ts";
+import { describe, type FileImage } from "../disk/file-image.ts";
+import type { Pause } from "../disk/read-disk.ts";
+import { belongsToDatabase } from "../disk/side-files.ts";
+import type { WalCursor } from "../disk/wal-file.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { MemberDeps } from "./deps.ts";
+import type { Place } from "./directories.ts";
+import { type Edits, rangesOf } from "./patches.ts";
+import { checkSpace } from "./publisher.ts";
+import type { Spool } from "./spool.ts";
 
 /** These last bytes distinguish an append from a truncation that was followed by new writes. */
 const TAIL_BYTES = 1024;

@@ -1,8 +1,8 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
-import type { FilesHost } from "../protocol.js";
-import { fileHandlers } from "./handlers.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.ts";
+import type { FilesHost } from "../protocol.ts";
+import { fileHandlers } from "./handlers.ts";
 
 collectOnRequest();
 

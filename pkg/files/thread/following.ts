@@ -1,13 +1,13 @@
 /** Gives the disk the log's files. Each pass leaves it at one cut. */
 
-import { nextTurn, systemClock } from "../../runtime/node/time.js";
-import { type FileTotals, nameOf, pathBelow } from "../../sqlite/format/files.js";
-import { unitOf } from "../core/cut.js";
-import { isPaged, statOf } from "../disk/read-disk.js";
-import type { Changes } from "./changes.js";
-import type { MemberDeps, Stay } from "./deps.js";
-import type { Place } from "./directories.js";
-import { type Attempt, reconcile } from "./reconciler.js";
+import { nextTurn, systemClock } from "../../runtime/node/time.ts";
+import { type FileTotals, nameOf, pathBelow } from "../../sqlite/format/files.ts";
+import { unitOf } from "../core/cut.ts";
+import { isPaged, statOf } from "../disk/read-disk.ts";
+import type { Changes } from "./changes.ts";
+import type { MemberDeps, Stay } from "./deps.ts";
+import type { Place } from "./directories.ts";
+import { type Attempt, reconcile } from "./reconciler.ts";
 
 const WORK_MS_PER_PAUSE = 5;
 

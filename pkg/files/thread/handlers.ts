@@ -1,10 +1,10 @@
-import { type LocalListener, listenLocal } from "../../runtime/node/local-socket.js";
-import { sendSignal } from "../../runtime/node/processes.js";
-import { ListedPaths } from "../listed-paths.js";
-import type { FilesHost, FilesSetup, OutputSetup } from "../protocol.js";
-import { FileMember } from "./member.js";
-import { OutputLinks } from "./output-links.js";
-import { Writers } from "./writers.js";
+import { type LocalListener, listenLocal } from "../../runtime/node/local-socket.ts";
+import { sendSignal } from "../../runtime/node/processes.ts";
+import { ListedPaths } from "../listed-paths.ts";
+import type { FilesHost, FilesSetup, OutputSetup } from "../protocol.ts";
+import { FileMember } from "./member.ts";
+import { OutputLinks } from "./output-links.ts";
+import { Writers } from "./writers.ts";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
 

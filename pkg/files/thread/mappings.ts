@@ -1,9 +1,9 @@
-import { systemClock } from "../../runtime/node/time.js";
-import { belongsToDatabase } from "../disk/side-files.js";
-import { FILE_LIMITS } from "../limits.js";
-import { attempt } from "../unlisted/record.js";
-import type { Directories } from "./directories.js";
-import type { OpenFiles } from "./open-files.js";
+import { systemClock } from "../../runtime/node/time.ts";
+import { belongsToDatabase } from "../disk/side-files.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { attempt } from "../unlisted/record.ts";
+import type { Directories } from "./directories.ts";
+import type { OpenFiles } from "./open-files.ts";
 
 /** FS-4: the listed files that the instance can change through memory, which gives no event. */
 export class Mappings {

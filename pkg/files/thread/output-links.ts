@@ -2,22 +2,22 @@
 
 import type { Socket } from "node:net";
 import path from "node:path";
-import { messageOf } from "../../base/message-of.js";
-import { ReadLease } from "../../replication/driver/read-lease.js";
-import { delay } from "../../runtime/index.js";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { processMs, systemClock, systemTimers } from "../../runtime/node/time.js";
-import type { ListedPaths } from "../listed-paths.js";
-import { OUTPUT_LIMITS } from "../output/limits.js";
+import { messageOf } from "../../base/message-of.ts";
+import { ReadLease } from "../../replication/driver/read-lease.ts";
+import { delay } from "../../runtime/index.ts";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { processMs, systemClock, systemTimers } from "../../runtime/node/time.ts";
+import type { ListedPaths } from "../listed-paths.ts";
+import { OUTPUT_LIMITS } from "../output/limits.ts";
 import {
   encodeLine,
   lineDecoder,
   type NodeMessage,
   type ThreadMessage,
-} from "../output/protocol.js";
-import type { FilesHost, OutputSetup } from "../protocol.js";
-import type { FileMember } from "./member.js";
-import { OutputState } from "./output-state.js";
+} from "../output/protocol.ts";
+import type { FilesHost, OutputSetup } from "../protocol.ts";
+import type { FileMember } from "./member.ts";
+import { OutputState } from "./output-state.ts";
 
 export interface OutputLinksDeps {
   readonly member: Pick<FileMember, "barrier" | "stage" | "onEdited">;

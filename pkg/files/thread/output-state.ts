@@ -1,4 +1,4 @@
-import { processMs } from "../../runtime/node/time.js";
+import { processMs } from "../../runtime/node/time.ts";
 
 const IS_FENCED = 0;
 const LISTENERS = 1;

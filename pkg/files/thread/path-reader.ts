@@ -2,30 +2,30 @@
 
 import { accessSync, constants, type Stats } from "node:fs";
 import path from "node:path";
-import { systemClock } from "../../runtime/node/time.js";
-import type { LoggedFile } from "../../sqlite/file/file-tables.js";
-import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.js";
-import { unitOf } from "../core/cut.js";
-import type { Reading } from "../core/view.js";
-import { describe, FileImage } from "../disk/file-image.js";
-import { type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.js";
-import { hasRollbackJournal, isApplied } from "../disk/side-files.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { MemberDeps } from "./deps.js";
-import { LostDirectory, type Place } from "./directories.js";
+import { systemClock } from "../../runtime/node/time.ts";
+import type { LoggedFile } from "../../sqlite/file/file-tables.ts";
+import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.ts";
+import { unitOf } from "../core/cut.ts";
+import type { Reading } from "../core/view.ts";
+import { describe, FileImage } from "../disk/file-image.ts";
+import { type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.ts";
+import { hasRollbackJournal, isApplied } from "../disk/side-files.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { MemberDeps } from "./deps.ts";
+import { LostDirectory, type Place } from "./directories.ts";
 import {
   compareFile,
   type FileRead,
   type FileState,
   followWal,
   type Trail,
-} from "./file-reader.js";
-import { Mappings } from "./mappings.js";
-import { OpenFiles } from "./open-files.js";
-import { type Edits, wholeOf } from "./patches.js";
-import { inodeOf } from "./record.js";
-import type { Spool } from "./spool.js";
-import type { Stager } from "./stager.js";
+} from "./file-reader.ts";
+import { Mappings } from "./mappings.ts";
+import { OpenFiles } from "./open-files.ts";
+import { type Edits, wholeOf } from "./patches.ts";
+import { inodeOf } from "./record.ts";
+import type { Spool } from "./spool.ts";
+import type { Stager } from "./stager.ts";
 
 export interface PathReading extends Reading {
   readonly at: Place;

@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { systemClock } from "../../runtime/node/time.js";
-import type { FileRecord } from "./record.js";
+import { systemClock } from "../../runtime/node/time.ts";
+import type { FileRecord } from "./record.ts";
 
 /** Longer than the kernel keeps a written page only in memory. */
 const WRITEBACK_MS = 120_000;

@@ -1,18 +1,18 @@
 import path from "node:path";
-import { messageOf } from "../../base/message-of.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { nextTurn } from "../../runtime/node/time.js";
-import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.js";
-import { FileImage } from "../disk/file-image.js";
-import { statOf } from "../disk/read-disk.js";
-import { filesIn } from "../disk/set-aside.js";
-import { belongsToDatabase, isApplied, isJournal } from "../disk/side-files.js";
-import { randomName } from "../random-name.js";
-import { Cutter } from "./cutter.js";
-import type { MemberDeps } from "./deps.js";
-import type { Place } from "./directories.js";
-import { chunkSource } from "./reconciler.js";
-import { Superseded } from "./replica-access.js";
+import { messageOf } from "../../base/message-of.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { nextTurn } from "../../runtime/node/time.ts";
+import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.ts";
+import { FileImage } from "../disk/file-image.ts";
+import { statOf } from "../disk/read-disk.ts";
+import { filesIn } from "../disk/set-aside.ts";
+import { belongsToDatabase, isApplied, isJournal } from "../disk/side-files.ts";
+import { randomName } from "../random-name.ts";
+import { Cutter } from "./cutter.ts";
+import type { MemberDeps } from "./deps.ts";
+import type { Place } from "./directories.ts";
+import { chunkSource } from "./reconciler.ts";
+import { Superseded } from "./replica-access.ts";
 
 function refuse(code: "NOT_FOUND" | "CONFLICT", cause: string, hint: string): never {
   throw new ReplicationError(code, `nothing was published: ${cause}`, { hint });

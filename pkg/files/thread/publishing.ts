@@ -1,29 +1,29 @@
 /** While the disk is the application's: takes cuts for those who wait, and after any change. */
 
-import { invariant } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { type Cancel, delay } from "../../runtime/index.js";
-import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.js";
-import { CorruptFiles } from "../../sqlite/file/file-tables.js";
-import { isRegular, nameOf } from "../../sqlite/format/files.js";
-import { type Cut, unitOf } from "../core/cut.js";
-import { FileImage } from "../disk/file-image.js";
-import { stampOf, statOf } from "../disk/read-disk.js";
-import { belongsToDatabase } from "../disk/side-files.js";
-import { FILE_LIMITS } from "../limits.js";
-import type { Changes } from "./changes.js";
-import { Cutter, type TakenCut } from "./cutter.js";
-import type { MemberDeps, Stay } from "./deps.js";
-import { LostDirectory, type Place } from "./directories.js";
-import type { Following } from "./following.js";
-import type { PathReading } from "./path-reader.js";
-import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.js";
-import { doubted, stampToRecord } from "./record.js";
-import { Superseded } from "./replica-access.js";
-import { sharedFault } from "./root.js";
-import { Stager } from "./stager.js";
+import { invariant } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { type Cancel, delay } from "../../runtime/index.ts";
+import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { CorruptFiles } from "../../sqlite/file/file-tables.ts";
+import { isRegular, nameOf } from "../../sqlite/format/files.ts";
+import { type Cut, unitOf } from "../core/cut.ts";
+import { FileImage } from "../disk/file-image.ts";
+import { stampOf, statOf } from "../disk/read-disk.ts";
+import { belongsToDatabase } from "../disk/side-files.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import type { Changes } from "./changes.ts";
+import { Cutter, type TakenCut } from "./cutter.ts";
+import type { MemberDeps, Stay } from "./deps.ts";
+import { LostDirectory, type Place } from "./directories.ts";
+import type { Following } from "./following.ts";
+import type { PathReading } from "./path-reader.ts";
+import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.ts";
+import { doubted, stampToRecord } from "./record.ts";
+import { Superseded } from "./replica-access.ts";
+import { sharedFault } from "./root.ts";
+import { Stager } from "./stager.ts";
 
 /**
  * - `commit`: fails with the first entry that does, as its own would.

@@ -1,11 +1,11 @@
 import { MessageChannel } from "node:worker_threads";
-import { once } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../runtime/node/threads.js";
-import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
-import type { FilesHost } from "../protocol.js";
-import type { FileHandlers } from "./handlers.js";
+import { once } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { THREAD_LIMITS } from "../../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../../runtime/node/threads.ts";
+import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.ts";
+import type { FilesHost } from "../protocol.ts";
+import type { FileHandlers } from "./handlers.ts";
 
 export interface FilesThread {
   readonly calls: Remote<FileHandlers>;

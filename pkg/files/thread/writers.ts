@@ -7,9 +7,9 @@ import {
   sendSignal,
   statusOf,
   threadStatesOf,
-} from "../../runtime/node/processes.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { FILE_LIMITS } from "../limits.js";
+} from "../../runtime/node/processes.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../limits.ts";
 
 /** Until it has executed its program, a new process has its parent's environment. */
 const YOUNG_MS = 1_000;

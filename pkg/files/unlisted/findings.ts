@@ -1,10 +1,10 @@
 /** What the journal says about the application's writes under the current settings. */
 
 import { existsSync } from "node:fs";
-import { sh } from "../../base/shell.js";
-import { ListedPaths } from "../listed-paths.js";
-import { Proposal } from "./proposal.js";
-import { type Finding, readFindings, stampOf, type WritePolicy } from "./record.js";
+import { sh } from "../../base/shell.ts";
+import { ListedPaths } from "../listed-paths.ts";
+import { Proposal } from "./proposal.ts";
+import { type Finding, readFindings, stampOf, type WritePolicy } from "./record.ts";
 
 export interface Diagnosis {
   readonly code: "files_refused" | "files_unlisted";

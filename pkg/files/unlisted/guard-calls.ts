@@ -5,12 +5,12 @@ import type { FileHandle } from "node:fs/promises";
 import { syncBuiltinESMExports } from "node:module";
 import { fileURLToPath } from "node:url";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import { writeStandardError } from "../../runtime/node/host-process.js";
-import { isOwnThread } from "../../runtime/node/threads.js";
-import { nextTick } from "../../runtime/node/time.js";
-import { pathOf } from "../../sqlite/file/path-of.js";
-import { type Change, type Refusal, WriteGuard } from "./guard.js";
-import { attempt, POLICY_VARIABLE, type WritePolicy } from "./record.js";
+import { writeStandardError } from "../../runtime/node/host-process.ts";
+import { isOwnThread } from "../../runtime/node/threads.ts";
+import { nextTick } from "../../runtime/node/time.ts";
+import { pathOf } from "../../sqlite/file/path-of.ts";
+import { type Change, type Refusal, WriteGuard } from "./guard.ts";
+import { attempt, POLICY_VARIABLE, type WritePolicy } from "./record.ts";
 
 type Args = readonly unknown[];
 type Call = (...args: unknown[]) => unknown;

@@ -1,8 +1,8 @@
 /** Checks the opens of the real SQLite drivers in their native parts, which every copy and fork passes. */
 
 import { pathToFileURL } from "node:url";
-import { pathOf } from "../../sqlite/file/path-of.js";
-import { checkDatabase } from "./guard-calls.js";
+import { pathOf } from "../../sqlite/file/path-of.ts";
+import { checkDatabase } from "./guard-calls.ts";
 
 type Class = new (...args: unknown[]) => object;
 type Call = (...args: unknown[]) => unknown;

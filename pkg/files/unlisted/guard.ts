@@ -2,10 +2,10 @@
 
 import { fstatSync, lstatSync, readFileSync, readlinkSync, type Stats } from "node:fs";
 import path from "node:path";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { FILE_LIMITS } from "../limits.js";
-import { PathRules } from "../path-rules.js";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { PathRules } from "../path-rules.ts";
 import {
   appendFindings,
   attempt,
@@ -15,7 +15,7 @@ import {
   stampOf,
   type WritePolicy,
   type WriteState,
-} from "./record.js";
+} from "./record.ts";
 
 /** What a call does to a path, depending on whether it exists. */
 export interface Change {

@@ -1,8 +1,8 @@
 import { homedir, tmpdir } from "node:os";
 import path from "node:path";
-import { FILES, replicatedFilesDirectory, sqliteFile } from "../../data-dir/layout.js";
-import type { FileSettings } from "../path-rules.js";
-import { attempt, type WritePolicy } from "./record.js";
+import { FILES, replicatedFilesDirectory, sqliteFile } from "../../data-dir/layout.ts";
+import type { FileSettings } from "../path-rules.ts";
+import { attempt, type WritePolicy } from "./record.ts";
 
 /** Below the home directory: caches, and the logs of package managers. */
 const CACHES = [

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, realpathSync, rmSync, writeFileSync } from "nod
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { writePolicy } from "./policy.js";
-import { Proposal } from "./proposal.js";
+import { writePolicy } from "./policy.ts";
+import { Proposal } from "./proposal.ts";
 
 /** A name in parentheses no longer exists, and one in brackets belongs to the release. */
 function propose(names: string, listed: string[] = []): string | undefined {

@@ -2,11 +2,11 @@
 
 import { existsSync, lstatSync, readdirSync } from "node:fs";
 import path from "node:path";
-import { sh } from "../../base/shell.js";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { FILE_LIMITS } from "../limits.js";
-import { isInside, PathRules } from "../path-rules.js";
-import { attempt, type Finding, type WritePolicy } from "./record.js";
+import { sh } from "../../base/shell.ts";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { isInside, PathRules } from "../path-rules.ts";
+import { attempt, type Finding, type WritePolicy } from "./record.ts";
 
 /** The files of a release. Replicating them would serve the previous release after a rollout. */
 export const CODE = /\.([cm]?[jt]sx?|map|tsbuildinfo)$|\bpackage(-lock)?\.json$/;

@@ -2,7 +2,7 @@
 
 import { appendFileSync, fstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
 import path from "node:path";
-import type { FileSettings } from "../path-rules.js";
+import type { FileSettings } from "../path-rules.ts";
 
 /** Holds the `WritePolicy` of an instance. `run --once` has none. */
 export const POLICY_VARIABLE = "NORNIC_WRITE_POLICY";

@@ -3,12 +3,12 @@
 import { existsSync } from "node:fs";
 import { lstat, readdir } from "node:fs/promises";
 import path from "node:path";
-import { FILES } from "../../data-dir/layout.js";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { FILE_LIMITS } from "../limits.js";
-import { type FileSettings, type PathRules, SIDE_SUFFIX } from "../path-rules.js";
-import { CODE } from "./proposal.js";
-import { isOutput } from "./record.js";
+import { FILES } from "../../data-dir/layout.ts";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { FILE_LIMITS } from "../limits.ts";
+import { type FileSettings, type PathRules, SIDE_SUFFIX } from "../path-rules.ts";
+import { CODE } from "./proposal.ts";
+import { isOutput } from "./record.ts";
 
 /** Version control, caches, and the system's directories below a working directory of `/`. */
 const SKIPPED = /\/\.(git|cache)$|^\/(run|tmp)$/;

@@ -1,10 +1,10 @@
 /** The log entry that aborts a command, and what a state machine receives in the command's place. */
-import { isSafeCount } from "../../base/index.js";
-import { envelopeFields, replaceCommand } from "../command-envelope.js";
-import { ReplicationError } from "../errors.js";
-import type { Entry } from "../ports/entry.js";
-import { decodeLevel, encodeLevel } from "../ports/format-level.js";
-import type { ExceptionKind } from "./core.js";
+import { isSafeCount } from "../../base/index.ts";
+import { envelopeFields, replaceCommand } from "../command-envelope.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Entry } from "../ports/entry.ts";
+import { decodeLevel, encodeLevel } from "../ports/format-level.ts";
+import type { ExceptionKind } from "./core.ts";
 
 /** The first format level at which a command that threw can be aborted. */
 export const ABORT_LEVEL = 10;

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { entry, newLogFixture, openLog } from "../../../test/simulation/log-fixture.js";
-import { toLogIndex } from "../../base/index.js";
-import { encodeAbort } from "./abort-entry.js";
-import { AbortIndex } from "./abort-index.js";
+import { entry, newLogFixture, openLog } from "../../../test/simulation/log-fixture.ts";
+import { toLogIndex } from "../../base/index.ts";
+import { encodeAbort } from "./abort-entry.ts";
+import { AbortIndex } from "./abort-index.ts";
 
 it("ignores an abort that a later leader has truncated, and finds that leader's own", async () => {
   const log = await openLog(newLogFixture(1));

@@ -1,6 +1,6 @@
-import { type LogIndex, type Position, toLogIndex } from "../../base/index.js";
-import { type Entry, LogError, type LogStore } from "../ports/index.js";
-import { decodeAbort, toAborted } from "./abort-entry.js";
+import { type LogIndex, type Position, toLogIndex } from "../../base/index.ts";
+import { type Entry, LogError, type LogStore } from "../ports/index.ts";
+import { decodeAbort, toAborted } from "./abort-entry.ts";
 
 const READ_BYTES_MAX = 1024 * 1024;
 

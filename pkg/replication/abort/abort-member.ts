@@ -4,14 +4,14 @@ import {
   type JsonValue,
   type NodeId,
   type Position,
-} from "../../base/index.js";
-import { delay, type RuntimeDeps } from "../../runtime/index.js";
-import { serveAtTransport } from "../admin/admin-rpc.js";
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { AbortHost, AdminResult } from "../mode/mode.js";
-import type { Entry, RequestHandler } from "../ports/index.js";
-import { encodeAbort } from "./abort-entry.js";
+} from "../../base/index.ts";
+import { delay, type RuntimeDeps } from "../../runtime/index.ts";
+import { serveAtTransport } from "../admin/admin-rpc.ts";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AbortHost, AdminResult } from "../mode/mode.ts";
+import type { Entry, RequestHandler } from "../ports/index.ts";
+import { encodeAbort } from "./abort-entry.ts";
 import {
   type AbortState,
   type ApplyReport,
@@ -24,8 +24,8 @@ import {
   type Situation,
   stateOf,
   UNPROVEN,
-} from "./core.js";
-import { Evidence, type EvidenceDeps } from "./evidence.js";
+} from "./core.ts";
+import { Evidence, type EvidenceDeps } from "./evidence.ts";
 
 const ACTION = "apply report";
 const POLL_MS_MAX = 100;

@@ -6,24 +6,24 @@ import {
   type Position,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { delay } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
+} from "../../base/index.ts";
+import { delay } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { ForwardingStateMachine } from "../ports/forwarding-state-machine.ts";
 import {
   type ApplyResult,
   type Entry,
   LogError,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
-import type { ReplayResult } from "../ports/state-machine.js";
-import { type SkipList, skipOf } from "../skip/skip-list.js";
-import { exceptionKindOf, isAbortable } from "./abort-entry.js";
-import type { LoggedAbort } from "./abort-index.js";
-import { AbortMember, type AbortMemberDeps } from "./abort-member.js";
-import { ABORT_RULES } from "./core.js";
-import { Overruling } from "./overruling.js";
+} from "../ports/index.ts";
+import type { ReplayResult } from "../ports/state-machine.ts";
+import { type SkipList, skipOf } from "../skip/skip-list.ts";
+import { exceptionKindOf, isAbortable } from "./abort-entry.ts";
+import type { LoggedAbort } from "./abort-index.ts";
+import { AbortMember, type AbortMemberDeps } from "./abort-member.ts";
+import { ABORT_RULES } from "./core.ts";
+import { Overruling } from "./overruling.ts";
 
 const REPLAY_BYTES_MAX = 256 * 1024;
 /** How long a stopping leader waits for the batches in flight. */

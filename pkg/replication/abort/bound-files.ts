@@ -1,8 +1,8 @@
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { envelopeFields } from "../command-envelope.js";
-import { APPLY_DIRECTORY } from "../skip/skip-list.js";
-import type { Bounds } from "./core.js";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { envelopeFields } from "../command-envelope.ts";
+import { APPLY_DIRECTORY } from "../skip/skip-list.ts";
+import type { Bounds } from "./core.ts";
 
 /**
  * - `stopped`: the bounds that the node knew when it stopped with unapplied entries of its own.

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { MEMBER_WAIT_MS, stateOf } from "./core.js";
+import { MEMBER_WAIT_MS, stateOf } from "./core.ts";
 
 const LATE_MS = 60_000;
 const DECIDED = { wasPassed: true, decidedBy: { index: 9, term: 2 } };

@@ -15,8 +15,8 @@
  * The wait ends with `retry`, which submits the command or its abort again, or with `overruled`, if
  * a snapshot must replace the state.
  */
-import type { Position } from "../../base/index.js";
-import type { Timeline } from "../history/history.js";
+import type { Position } from "../../base/index.ts";
+import type { Timeline } from "../history/history.ts";
 
 /** How long a leader waits for a member that has not reached the command. */
 export const MEMBER_WAIT_MS = 1_000;

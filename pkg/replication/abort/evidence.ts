@@ -1,12 +1,12 @@
-import { isSafeCount, type LogIndex, type Position } from "../../base/index.js";
-import type { Timeline, WriterCode } from "../history/history.js";
-import type { NodeHistory } from "../history/node-history.js";
-import { isAccepted, type OutcomeFiles, UNKNOWN_OUTCOME } from "../outcomes/outcome-files.js";
-import { outcomeKey } from "../outcomes/outcome-log.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import type { AbortIndex } from "./abort-index.js";
-import type { BoundFiles } from "./bound-files.js";
-import { type Attempt, type Bounds, clearedTerms, keyOf } from "./core.js";
+import { isSafeCount, type LogIndex, type Position } from "../../base/index.ts";
+import type { Timeline, WriterCode } from "../history/history.ts";
+import type { NodeHistory } from "../history/node-history.ts";
+import { isAccepted, type OutcomeFiles, UNKNOWN_OUTCOME } from "../outcomes/outcome-files.ts";
+import { outcomeKey } from "../outcomes/outcome-log.ts";
+import type { Entry, LogStore } from "../ports/index.ts";
+import type { AbortIndex } from "./abort-index.ts";
+import type { BoundFiles } from "./bound-files.ts";
+import { type Attempt, type Bounds, clearedTerms, keyOf } from "./core.ts";
 
 const TIMELINES_MAX = 256;
 const READ_BYTES_MAX = 64 * 1024;

@@ -5,10 +5,10 @@
  * SM-33: if the command keeps arriving, each copy is overruled in turn. The member then requests no
  * further one until its release or its leader changes, or the commands end.
  */
-import type { Clock } from "../../runtime/index.js";
-import type { Timeline } from "../history/history.js";
-import type { Diagnosis } from "../problem.js";
-import { keyOf } from "./core.js";
+import type { Clock } from "../../runtime/index.ts";
+import type { Timeline } from "../history/history.ts";
+import type { Diagnosis } from "../problem.ts";
+import { keyOf } from "./core.ts";
 
 /** A copy has helped if it lasts this long. One is tried again after this long without a command. */
 const COPY_USEFUL_MS = 10_000;

@@ -1,15 +1,15 @@
-import { messageOf } from "../../base/message-of.js";
-import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.js";
-import { toLeaderCallError } from "../mode/leader-call-error.js";
-import type { AdminCommand, AdminResult } from "../mode/mode.js";
+import { messageOf } from "../../base/message-of.ts";
+import { type ErrorData, fromErrorData, ReplicationError, toErrorData } from "../errors.ts";
+import { toLeaderCallError } from "../mode/leader-call-error.ts";
+import type { AdminCommand, AdminResult } from "../mode/mode.ts";
 import {
   MessageType,
   type PeerMessage,
   type PeerPayload,
   type RequestHandler,
-} from "../ports/index.js";
-import type { RequestsWith } from "../requests.js";
-import { PayloadFields } from "../wire/index.js";
+} from "../ports/index.ts";
+import type { RequestsWith } from "../requests.ts";
+import { PayloadFields } from "../wire/index.ts";
 
 type Call = (message: PeerMessage) => Promise<PeerMessage>;
 

@@ -1,8 +1,8 @@
-import { InvariantViolation } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult, Handler, ModeHost } from "../mode/mode.js";
-import { REQUESTS, type RequestSpec } from "../requests.js";
-import { toReplicationError } from "./admin-rpc.js";
+import { InvariantViolation } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult, Handler, ModeHost } from "../mode/mode.ts";
+import { REQUESTS, type RequestSpec } from "../requests.ts";
+import { toReplicationError } from "./admin-rpc.ts";
 
 export interface DispatcherDeps {
   host(): ModeHost<unknown, never>;

@@ -3,11 +3,11 @@
  * strings, outside the log. A client sends `call members`, and its node sends `member request`.
  */
 
-import type { NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { MemberRequest } from "../mode/mode.js";
-import type { PeerMessage } from "../ports/index.js";
-import { callAdminCommand } from "./admin-rpc.js";
+import type { NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { MemberRequest } from "../mode/mode.ts";
+import type { PeerMessage } from "../ports/index.ts";
+import { callAdminCommand } from "./admin-rpc.ts";
 
 export type MemberCall = MemberRequest & {
   /** The name of the recipient; null for every other member. */

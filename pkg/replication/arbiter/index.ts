@@ -15,8 +15,8 @@
  * atomically: by file rename on the witness, by compare-and-swap transaction in etcd.
  */
 
-export type { EtcdLogin } from "./etcd/etcd-gateway.js";
-export { ARBITER_LIMITS } from "./limits.js";
-export { type ArbiterSettings, openArbiter } from "./open-arbiter.js";
-export { LeaseRegister } from "./witness/lease-register.js";
-export { witnessHandler } from "./witness/serve-witness.js";
+export type { EtcdLogin } from "./etcd/etcd-gateway.ts";
+export { ARBITER_LIMITS } from "./limits.ts";
+export { type ArbiterSettings, openArbiter } from "./open-arbiter.ts";
+export { LeaseRegister } from "./witness/lease-register.ts";
+export { witnessHandler } from "./witness/serve-witness.ts";

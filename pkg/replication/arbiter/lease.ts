@@ -1,4 +1,4 @@
-import { type NodeId, type Term, toTerm } from "../../base/index.js";
+import { type NodeId, type Term, toTerm } from "../../base/index.ts";
 import {
   type AcquireRequest,
   ArbiterError,
@@ -6,8 +6,8 @@ import {
   type LeaseRecord,
   type ReleaseRequest,
   type RenewRequest,
-} from "../ports/index.js";
-import { ARBITER_LIMITS } from "./limits.js";
+} from "../ports/index.ts";
+import { ARBITER_LIMITS } from "./limits.ts";
 
 /**
  * The durable record of the lease that lets one node of a cluster act as primary. It has no expiry

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { type NodeId, parseNodeId, toTerm } from "../../base/index.js";
-import { VirtualTime } from "../../simulation/virtual-time.js";
-import { type ArbiterDeps, type ArbiterSettings, openArbiter } from "./open-arbiter.js";
+import { type NodeId, parseNodeId, toTerm } from "../../base/index.ts";
+import { VirtualTime } from "../../simulation/virtual-time.ts";
+import { type ArbiterDeps, type ArbiterSettings, openArbiter } from "./open-arbiter.ts";
 
 const A = parseNodeId("a") as NodeId;
 const nobody = () => Promise.reject(new Error("unexpected call"));

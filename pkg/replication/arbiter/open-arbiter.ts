@@ -1,9 +1,9 @@
-import type { HttpClient, Timers, TlsOptions } from "../../runtime/index.js";
-import type { Arbiter, Transport } from "../ports/index.js";
-import { EtcdArbiter } from "./etcd/etcd-arbiter.js";
-import type { EtcdLogin } from "./etcd/etcd-gateway.js";
-import { peerArbiter } from "./peer-arbiter.js";
-import { WitnessArbiter } from "./witness/witness-arbiter.js";
+import type { HttpClient, Timers, TlsOptions } from "../../runtime/index.ts";
+import type { Arbiter, Transport } from "../ports/index.ts";
+import { EtcdArbiter } from "./etcd/etcd-arbiter.ts";
+import type { EtcdLogin } from "./etcd/etcd-gateway.ts";
+import { peerArbiter } from "./peer-arbiter.ts";
+import { WitnessArbiter } from "./witness/witness-arbiter.ts";
 
 /**
  * Settings for connecting to the arbiter. The settings are plain data, so that they can be passed

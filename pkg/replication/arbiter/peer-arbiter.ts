@@ -1,4 +1,4 @@
-import { type Arbiter, ArbiterError } from "../ports/index.js";
+import { type Arbiter, ArbiterError } from "../ports/index.ts";
 
 /**
  * Returns the stub for a cluster without an external arbiter. Every call fails with the error code

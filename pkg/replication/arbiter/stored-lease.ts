@@ -1,7 +1,7 @@
-import { type JsonObject, type NodeId, parseNodeId } from "../../base/index.js";
-import type { PayloadFields } from "../wire/index.js";
-import type { StoredLease } from "./lease.js";
-import { ARBITER_LIMITS } from "./limits.js";
+import { type JsonObject, type NodeId, parseNodeId } from "../../base/index.ts";
+import type { PayloadFields } from "../wire/index.ts";
+import type { StoredLease } from "./lease.ts";
+import { ARBITER_LIMITS } from "./limits.ts";
 
 /**
  * Encodes the record of the primary's lease as JSON, for storage in etcd or on the disk of the

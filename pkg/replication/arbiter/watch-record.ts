@@ -1,7 +1,7 @@
-import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import type { LeaseRecord } from "../ports/index.js";
-import { sameRecord } from "./lease.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import type { LeaseRecord } from "../ports/index.ts";
+import { sameRecord } from "./lease.ts";
 
 export interface RecordSource {
   read(): Promise<LeaseRecord>;

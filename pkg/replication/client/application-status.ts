@@ -1,8 +1,8 @@
 /** The state of the application that a member hosts, for health reports and probes. */
 
-import { problemIf } from "../catalogue.js";
-import type { ProblemCode } from "../problem.js";
-import { reportStateProblems } from "./state-problems.js";
+import { problemIf } from "../catalogue.ts";
+import type { ProblemCode } from "../problem.ts";
+import { reportStateProblems } from "./state-problems.ts";
 
 /** The names of the states and fields are a peer format. */
 export type ApplicationStatus =

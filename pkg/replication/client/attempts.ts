@@ -1,9 +1,9 @@
-import type { RequestId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ATTEMPTS_LEVEL, encodeAttempt, GENERATED_PREFIX, roundId } from "../attempt.js";
-import type { Command } from "../command.js";
-import { ReplicationError } from "../errors.js";
-import type { Receipt, WriteOptions } from "../replicator.js";
+import type { RequestId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ATTEMPTS_LEVEL, encodeAttempt, GENERATED_PREFIX, roundId } from "../attempt.ts";
+import type { Command } from "../command.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Receipt, WriteOptions } from "../replicator.ts";
 
 /** Maximum number of times that a request can be refused under one id, without attempt ids. */
 const ROUNDS_MAX = 32;

@@ -1,19 +1,19 @@
-import type { Position } from "../../base/index.js";
-import { invariant } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.js";
-import type { SnapshotReader, StateMachine } from "../ports/index.js";
-import type { ReclaimedSpace } from "../ports/state-machine.js";
-import type { Mode, ReadLevel, Receipt } from "../replicator.js";
-import type { AdminAction, AdminArgs } from "../requests.js";
+import type { Position } from "../../base/index.ts";
+import { invariant } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { operationOptions, READ_RULES, TIMEOUT_OPTIONS } from "../options/call-options.ts";
+import type { SnapshotReader, StateMachine } from "../ports/index.ts";
+import type { ReclaimedSpace } from "../ports/state-machine.ts";
+import type { Mode, ReadLevel, Receipt } from "../replicator.ts";
+import type { AdminAction, AdminArgs } from "../requests.ts";
 import type {
   ConflictChoice,
   ConflictPageOptions,
   RegionConflictPage,
   ResolveConflictOptions,
-} from "./conflict-types.js";
-import { type ClientDeps, ReplicatorClient } from "./replicator-client.js";
-import { sendAdminCommand } from "./send.js";
+} from "./conflict-types.ts";
+import { type ClientDeps, ReplicatorClient } from "./replicator-client.ts";
+import { sendAdminCommand } from "./send.ts";
 
 export interface ReplicatorDeps extends Omit<ClientDeps, "mode"> {
   readonly stateMachine: Pick<StateMachine, "snapshot">;

@@ -1,8 +1,8 @@
-import { type Awaitable, isPromiseLike } from "../../base/index.js";
-import { onAbort } from "../../base/on-abort.js";
-import type { Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { ApplyOptions } from "../replicator.js";
+import { type Awaitable, isPromiseLike } from "../../base/index.ts";
+import { onAbort } from "../../base/on-abort.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { ApplyOptions } from "../replicator.ts";
 
 /** For calls without `timeoutMs`. A preparation that hangs would hold up every later write. */
 const WAIT_MS_MAX = 30_000;

@@ -3,7 +3,7 @@
  * functions that await a promise only in a stack that is captured in that promise's own chain.
  */
 
-import { ReplicationError } from "../errors.js";
+import { ReplicationError } from "../errors.ts";
 
 /** Copies an error that several calls may share. Call it after an `await`, to get their frames. */
 export function withCallerStack(error: ReplicationError): ReplicationError {

@@ -1,15 +1,15 @@
-import type { JsonValue, Position } from "../../base/index.js";
-import type { Grant, LeaseMemory } from "../driver/read-lease.js";
-import type { ErrorData } from "../errors.js";
-import type { Health } from "../health-types.js";
-import type { BookmarkTimelines } from "../history/index.js";
-import type { AdminCommand, AdminTimeout, MemberRequest } from "../mode/mode.js";
-import type { ReadRequest } from "../mode/waiting-reads.js";
-import type { PackedPayloads } from "../payload.js";
-import type { PeerCredentials } from "../peer-credentials.js";
-import type { ConflictEvent } from "../ports/conflict-events.js";
-import type { Durability, ReplicatorEvent } from "../replicator.js";
-import type { WriteRouting } from "../write-routing.js";
+import type { JsonValue, Position } from "../../base/index.ts";
+import type { Grant, LeaseMemory } from "../driver/read-lease.ts";
+import type { ErrorData } from "../errors.ts";
+import type { Health } from "../health-types.ts";
+import type { BookmarkTimelines } from "../history/index.ts";
+import type { AdminCommand, AdminTimeout, MemberRequest } from "../mode/mode.ts";
+import type { ReadRequest } from "../mode/waiting-reads.ts";
+import type { PackedPayloads } from "../payload.ts";
+import type { PeerCredentials } from "../peer-credentials.ts";
+import type { ConflictEvent } from "../ports/conflict-events.ts";
+import type { Durability, ReplicatorEvent } from "../replicator.ts";
+import type { WriteRouting } from "../write-routing.ts";
 
 /**
  * Messages from the client to the node. The client numbers its calls, and each response echoes that

@@ -1,10 +1,10 @@
 /** Where the application of `run` serves, or why it does not, from the reports of the supervisors. */
 
-import { formatList } from "../../base/index.js";
-import type { Health } from "../health-types.js";
-import type { HealthProblem } from "../problem.js";
-import type { ApplicationStatus } from "./application-status.js";
-import type { MemberCalls, MemberResponse } from "./member-calls.js";
+import { formatList } from "../../base/index.ts";
+import type { Health } from "../health-types.ts";
+import type { HealthProblem } from "../problem.ts";
+import type { ApplicationStatus } from "./application-status.ts";
+import type { MemberCalls, MemberResponse } from "./member-calls.ts";
 
 /** A peer format, like the fields of `ApplicationReport`. */
 export const SUPERVISOR_TOPIC = "supervisor report";

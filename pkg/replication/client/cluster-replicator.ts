@@ -1,10 +1,10 @@
-import type { Position } from "../../base/index.js";
-import type { FailoverEvent } from "../failover-log.js";
-import { operationOptions } from "../options/call-options.js";
-import { ANY } from "../options/rules.js";
-import type { Mode } from "../replicator.js";
-import type { KeepReplicaResult, RoundReport } from "../verification/report.js";
-import { BaseReplicator, type OperationOptions } from "./base-replicator.js";
+import type { Position } from "../../base/index.ts";
+import type { FailoverEvent } from "../failover-log.ts";
+import { operationOptions } from "../options/call-options.ts";
+import { ANY } from "../options/rules.ts";
+import type { Mode } from "../replicator.ts";
+import type { KeepReplicaResult, RoundReport } from "../verification/report.ts";
+import { BaseReplicator, type OperationOptions } from "./base-replicator.ts";
 import type {
   FileResponse,
   ReplayResponse,
@@ -14,7 +14,7 @@ import type {
   SalvageReplayOptions,
   SalvageReplayResult,
   WriteResponse,
-} from "./salvage-types.js";
+} from "./salvage-types.ts";
 
 export interface TransferOptions extends OperationOptions {
   /** The id of the next leader. Default: the most up-to-date node. */

@@ -1,6 +1,6 @@
-import type { Awaitable } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Replicator } from "../replicator.js";
+import type { Awaitable } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Replicator } from "../replicator.ts";
 
 interface Loser {
   readonly origin: string;

@@ -1,5 +1,5 @@
-import type { JsonValue } from "../../base/index.js";
-import type { WriteOptions } from "../replicator.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { WriteOptions } from "../replicator.ts";
 
 /** One of the concurrent writes of a conflict. */
 export interface ConflictSide {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { startCountdown } from "./countdown.js";
+import { startCountdown } from "./countdown.ts";
 
 it("gives each step the time that is left, and never 0, which means the default", () => {
   let nowMs = 500;

@@ -1,5 +1,5 @@
-import type { Clock } from "../../runtime/index.js";
-import type { ApplyOptions } from "../replicator.js";
+import type { Clock } from "../../runtime/index.ts";
+import type { ApplyOptions } from "../replicator.ts";
 
 /**
  * Fixes the deadline of a call that waits in several steps.

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { DURABILITIES, MODES } from "../replicator.js";
-import { durabilityRefusal } from "./durability.js";
+import { DURABILITIES, MODES } from "../replicator.ts";
+import { durabilityRefusal } from "./durability.ts";
 
 describe("requested durability", () => {
   it("is rejected with INVALID if the mode cannot provide it", () => {

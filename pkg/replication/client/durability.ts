@@ -1,5 +1,5 @@
-import { ReplicationError } from "../errors.js";
-import { DURABILITIES, type Durability, type Mode } from "../replicator.js";
+import { ReplicationError } from "../errors.ts";
+import { DURABILITIES, type Durability, type Mode } from "../replicator.ts";
 
 /** The strongest write durability level that each replication mode can provide. */
 const STRONGEST: Readonly<Record<Mode, Durability>> = {

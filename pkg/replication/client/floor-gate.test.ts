@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../simulation/index.js";
-import { ReplicationError } from "../errors.js";
-import { LEVEL_FLOOR, LEVEL_NEWEST } from "../ports/format-level.js";
-import { FloorGate } from "./floor-gate.js";
+import { VirtualTime } from "../../simulation/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { LEVEL_FLOOR, LEVEL_NEWEST } from "../ports/format-level.ts";
+import { FloorGate } from "./floor-gate.ts";
 
 function setup(level: number) {
   const time = new VirtualTime();

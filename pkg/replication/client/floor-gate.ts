@@ -1,9 +1,9 @@
-import { onAbort } from "../../base/on-abort.js";
-import { delay, type Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { type FormatInfo, isBelowFloor, RAISE_VERSION_ACTION } from "../ports/format-level.js";
-import type { ApplyOptions } from "../replicator.js";
-import type { ReplicatorClient } from "./replicator-client.js";
+import { onAbort } from "../../base/on-abort.ts";
+import { delay, type Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { type FormatInfo, isBelowFloor, RAISE_VERSION_ACTION } from "../ports/format-level.ts";
+import type { ApplyOptions } from "../replicator.ts";
+import type { ReplicatorClient } from "./replicator-client.ts";
 
 /** By default, how long a write waits for a leader that has raised the level. */
 const WAIT_MS_MAX = 5_000;

@@ -1,13 +1,13 @@
-import type { Position } from "../../base/index.js";
-import { operationOptions } from "../options/call-options.js";
-import { ANY } from "../options/rules.js";
-import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import type { Position } from "../../base/index.ts";
+import { operationOptions } from "../options/call-options.ts";
+import { ANY } from "../options/rules.ts";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.ts";
 import {
   ClusterReplicator,
   TRANSFER_OPTIONS,
   type TransferOptions,
   type TransferResult,
-} from "./cluster-replicator.js";
+} from "./cluster-replicator.ts";
 
 export interface PromoteOptions extends OperationOptions {
   /** Promote a standby that is not in sync. Acknowledged writes that it lacks are lost. */

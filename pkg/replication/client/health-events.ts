@@ -1,7 +1,7 @@
-import { problem } from "../catalogue.js";
-import { verdictOf } from "../health/verdict.js";
-import type { Health } from "../health-types.js";
-import type { ReplicatorEvent } from "../replicator.js";
+import { problem } from "../catalogue.ts";
+import { verdictOf } from "../health/verdict.ts";
+import type { Health } from "../health-types.ts";
+import type { ReplicatorEvent } from "../replicator.ts";
 
 /** Returns the cached health report, updated for a change of the node's role, leader or state. */
 export function applyHealthEvent(health: Health, event: ReplicatorEvent): Health {

@@ -1,7 +1,7 @@
-import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { isLocalLevel, type ReadLevel, type Replicator } from "../replicator.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { isLocalLevel, type ReadLevel, type Replicator } from "../replicator.ts";
 
 const INTERVAL_MS = 1_000;
 const READ_TIMEOUT_MS = 2_000;

@@ -2,18 +2,18 @@
  * The application's side of a node. `ReplicatorClient` batches writes and matches responses over a
  * channel to the replication thread; one subclass per mode adds that mode's operations.
  */
-import type { HaStandbyReplicator } from "./ha-standby-replicator.js";
-import type { MultiRegionReplicator } from "./multi-region-replicator.js";
-import type { RaftReplicator } from "./raft-replicator.js";
-import type { StandaloneReplicator } from "./standalone-replicator.js";
+import type { HaStandbyReplicator } from "./ha-standby-replicator.ts";
+import type { MultiRegionReplicator } from "./multi-region-replicator.ts";
+import type { RaftReplicator } from "./raft-replicator.ts";
+import type { StandaloneReplicator } from "./standalone-replicator.ts";
 
 export type {
   CompactionResult,
   OperationOptions,
   SnapshotOptions,
   UpgradeStatus,
-} from "./base-replicator.js";
-export type { TransferOptions, TransferResult, VerificationResult } from "./cluster-replicator.js";
+} from "./base-replicator.ts";
+export type { TransferOptions, TransferResult, VerificationResult } from "./cluster-replicator.ts";
 export type {
   ConflictChoice,
   ConflictPageOptions,
@@ -21,16 +21,16 @@ export type {
   RegionConflict,
   RegionConflictPage,
   ResolveConflictOptions,
-} from "./conflict-types.js";
+} from "./conflict-types.ts";
 export {
   type FailoverPauseResult,
   HaStandbyReplicator,
   type PromoteOptions,
   type PromotionResult,
-} from "./ha-standby-replicator.js";
-export { MultiRegionReplicator, type RegionPromotionResult } from "./multi-region-replicator.js";
-export { type RaftMember, RaftReplicator } from "./raft-replicator.js";
-export { StandaloneReplicator } from "./standalone-replicator.js";
+} from "./ha-standby-replicator.ts";
+export { MultiRegionReplicator, type RegionPromotionResult } from "./multi-region-replicator.ts";
+export { type RaftMember, RaftReplicator } from "./raft-replicator.ts";
+export { StandaloneReplicator } from "./standalone-replicator.ts";
 
 /** The replicator of a configured mode. Narrow it by `kind` or with `instanceof`. */
 export type AnyReplicator =
@@ -42,4 +42,4 @@ export type {
   SalvagePageOptions,
   SalvageReplayOptions,
   SalvageReplayResult,
-} from "./salvage-types.js";
+} from "./salvage-types.ts";

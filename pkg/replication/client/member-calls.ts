@@ -1,7 +1,7 @@
-import { messageOf } from "../../base/message-of.js";
-import type { MemberCall, MemberFailure, MemberReply } from "../admin/member-requests.js";
-import type { ErrorData } from "../errors.js";
-import type { MemberRequest } from "../mode/mode.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { MemberCall, MemberFailure, MemberReply } from "../admin/member-requests.ts";
+import type { ErrorData } from "../errors.ts";
+import type { MemberRequest } from "../mode/mode.ts";
 
 export type MemberResponse<T> = { readonly node: string; readonly value: T } | MemberFailure;
 

@@ -1,26 +1,26 @@
-import type { Awaitable } from "../../base/index.js";
-import type { Command } from "../command.js";
-import { ReplicationError } from "../errors.js";
-import type { Health, RegionHealth } from "../health-types.js";
-import { operationOptions } from "../options/call-options.js";
-import { OptionChecker } from "../options/checker.js";
-import { ANY, oneOf, STRING } from "../options/rules.js";
+import type { Awaitable } from "../../base/index.ts";
+import type { Command } from "../command.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Health, RegionHealth } from "../health-types.ts";
+import { operationOptions } from "../options/call-options.ts";
+import { OptionChecker } from "../options/checker.ts";
+import { ANY, oneOf, STRING } from "../options/rules.ts";
 import type {
   RegionRejoinResult,
   RegionRepairResult,
   RegionsVerification,
-} from "../region-results.js";
-import type { Receipt } from "../replicator.js";
-import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
-import { isUnnamedLoser, keepSoleLoser, scopeOf } from "./conflict-lookup.js";
+} from "../region-results.ts";
+import type { Receipt } from "../replicator.ts";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.ts";
+import { isUnnamedLoser, keepSoleLoser, scopeOf } from "./conflict-lookup.ts";
 import type {
   ConflictChoice,
   ConflictPageOptions,
   RegionConflict,
   RegionConflictPage,
   ResolveConflictOptions,
-} from "./conflict-types.js";
-import { RaftGroupReplicator } from "./raft-replicator.js";
+} from "./conflict-types.ts";
+import { RaftGroupReplicator } from "./raft-replicator.ts";
 
 export interface RegionPromotionResult {
   readonly promoted: string;

@@ -1,25 +1,25 @@
-import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
+import { closeAllInOrder, type JsonValue, type Position, unreachable } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
 import {
   type ClientResult,
   type ClientWrite,
   type NodeDeps,
   ReplicationNode,
-} from "../driver/node.js";
+} from "../driver/node.ts";
 import {
   applicationErrorsOf,
   type ErrorData,
   fromErrorData,
   ReplicationError,
   toErrorData,
-} from "../errors.js";
-import { listenError } from "../listen-error.js";
-import type { MemberRequest } from "../mode/mode.js";
-import type { WaitingCalls } from "../mode/tickets.js";
-import { unpackPayloads } from "../payload.js";
-import type { PeerCredentials } from "../peer-credentials.js";
-import { type Entry, LogError, StateMachineError } from "../ports/index.js";
-import type { FromNode, ToNode, WriteResultData } from "./channel.js";
+} from "../errors.ts";
+import { listenError } from "../listen-error.ts";
+import type { MemberRequest } from "../mode/mode.ts";
+import type { WaitingCalls } from "../mode/tickets.ts";
+import { unpackPayloads } from "../payload.ts";
+import type { PeerCredentials } from "../peer-credentials.ts";
+import { type Entry, LogError, StateMachineError } from "../ports/index.ts";
+import type { FromNode, ToNode, WriteResultData } from "./channel.ts";
 
 type Kind = { readonly kind: string };
 

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import type { LogIndex, Term } from "../../base/index.js";
-import type { Receipt } from "../replicator.js";
-import { PendingWrites } from "./pending-writes.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import type { LogIndex, Term } from "../../base/index.ts";
+import type { Receipt } from "../replicator.ts";
+import { PendingWrites } from "./pending-writes.ts";
 
 const receipt = (index: number): Receipt => ({
   index: index as LogIndex,

@@ -1,11 +1,11 @@
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { onAbort } from "../../base/on-abort.js";
-import { SequenceMap } from "../../base/sequence-map.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { GRACE_MS_MAX } from "../mode/large-entries.js";
-import type { Receipt } from "../replicator.js";
-import { rejectWithCallerStack } from "./caller-stack.js";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { onAbort } from "../../base/on-abort.ts";
+import { SequenceMap } from "../../base/sequence-map.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { GRACE_MS_MAX } from "../mode/large-entries.ts";
+import type { Receipt } from "../replicator.ts";
+import { rejectWithCallerStack } from "./caller-stack.ts";
 
 interface Waiter {
   readonly call: number;

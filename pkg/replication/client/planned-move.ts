@@ -4,10 +4,10 @@
  * so the request is repeated until the instance has ended.
  */
 
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
-import { type Member, mayHaveSupervisors } from "./cluster-application.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.ts";
+import { type Member, mayHaveSupervisors } from "./cluster-application.ts";
 
 /** A peer format, like the fields of the request and the response. */
 export const MOVE_TOPIC = "supervisor move";

@@ -1,12 +1,12 @@
-import type { Position } from "../../base/index.js";
-import type { Health } from "../health-types.js";
-import type { OperationOptions, ReplicatorDeps } from "./base-replicator.js";
+import type { Position } from "../../base/index.ts";
+import type { Health } from "../health-types.ts";
+import type { OperationOptions, ReplicatorDeps } from "./base-replicator.ts";
 import {
   ClusterReplicator,
   TRANSFER_OPTIONS,
   type TransferOptions,
   type TransferResult,
-} from "./cluster-replicator.js";
+} from "./cluster-replicator.ts";
 
 export interface RaftMember {
   readonly id: string;

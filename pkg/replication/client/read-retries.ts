@@ -1,7 +1,7 @@
-import type { Position } from "../../base/index.js";
-import { type Clock, delay, type Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { ROUTING_RULES } from "../forwarding/rules.js";
+import type { Position } from "../../base/index.ts";
+import { type Clock, delay, type Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { ROUTING_RULES } from "../forwarding/rules.ts";
 
 /** The pause between barriers. A node that doubts its own leadership refuses one at once. */
 const PAUSE_MS = 25;

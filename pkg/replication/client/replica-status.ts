@@ -1,7 +1,7 @@
-import type { JsonValue } from "../../base/index.js";
-import { isReplicating } from "../health/member-readiness.js";
-import type { Health, RegionHealth } from "../health-types.js";
-import type { Mode } from "../replicator.js";
+import type { JsonValue } from "../../base/index.ts";
+import { isReplicating } from "../health/member-readiness.ts";
+import type { Health, RegionHealth } from "../health-types.ts";
+import type { Mode } from "../replicator.ts";
 
 /** The replication progress of one other node or region. */
 export interface ReplicaProgress {

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { type NodeId, type RequestId, toLogIndex, toTerm } from "../../base/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import { decodeEnvelope } from "../command-envelope.js";
-import { ReplicationError, toErrorData } from "../errors.js";
-import type { Health } from "../health-types.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import { unpackPayloads } from "../payload.js";
-import type { FromNode, ToNode } from "./channel.js";
-import { ReplicatorClient } from "./replicator-client.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { type NodeId, type RequestId, toLogIndex, toTerm } from "../../base/index.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import { decodeEnvelope } from "../command-envelope.ts";
+import { ReplicationError, toErrorData } from "../errors.ts";
+import type { Health } from "../health-types.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import { unpackPayloads } from "../payload.ts";
+import type { FromNode, ToNode } from "./channel.ts";
+import { ReplicatorClient } from "./replicator-client.ts";
 
 const depsOn = (clock: Clock & Timers) =>
   ({

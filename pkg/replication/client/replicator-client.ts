@@ -8,38 +8,38 @@ import {
   type RequestId,
   type Term,
   unreachable,
-} from "../../base/index.js";
-import { onAbort } from "../../base/on-abort.js";
+} from "../../base/index.ts";
+import { onAbort } from "../../base/on-abort.ts";
 import {
   type Cancel,
   type Clock,
   type Logger,
   silentLogger,
   type Timers,
-} from "../../runtime/index.js";
-import type { MemberReply } from "../admin/member-requests.js";
-import type { Command } from "../command.js";
-import { ReadLease } from "../driver/read-lease.js";
-import { type ErrorData, fromErrorData, ReplicationError } from "../errors.js";
-import { withProblems } from "../health/verdict.js";
-import type { Health } from "../health-types.js";
-import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.js";
-import type { ReplicationLimits } from "../limits.js";
-import { EXPIRE_ACTION } from "../mode/expiry.js";
-import { extraTimeoutMs } from "../mode/large-entries.js";
-import type { AdminCommand } from "../mode/mode.js";
-import type { ReadRequest } from "../mode/waiting-reads.js";
+} from "../../runtime/index.ts";
+import type { MemberReply } from "../admin/member-requests.ts";
+import type { Command } from "../command.ts";
+import { ReadLease } from "../driver/read-lease.ts";
+import { type ErrorData, fromErrorData, ReplicationError } from "../errors.ts";
+import { withProblems } from "../health/verdict.ts";
+import type { Health } from "../health-types.ts";
+import { checkTimeline, NO_TIMELINES, timelineOf } from "../history/index.ts";
+import type { ReplicationLimits } from "../limits.ts";
+import { EXPIRE_ACTION } from "../mode/expiry.ts";
+import { extraTimeoutMs } from "../mode/large-entries.ts";
+import type { AdminCommand } from "../mode/mode.ts";
+import type { ReadRequest } from "../mode/waiting-reads.ts";
 import {
   READ_OPTIONS,
   TIMEOUT_OPTIONS,
   WAIT_OPTIONS,
   WRITE_OPTIONS,
-} from "../options/call-options.js";
-import { withRequestId } from "../options/request-id.js";
-import { toTimestamp } from "../payload.js";
-import type { PeerCredentials } from "../peer-credentials.js";
-import { type ConflictEvent, isConflictEvent } from "../ports/conflict-events.js";
-import { RAISE_VERSION_ACTION } from "../ports/format-level.js";
+} from "../options/call-options.ts";
+import { withRequestId } from "../options/request-id.ts";
+import { toTimestamp } from "../payload.ts";
+import type { PeerCredentials } from "../peer-credentials.ts";
+import { type ConflictEvent, isConflictEvent } from "../ports/conflict-events.ts";
+import { RAISE_VERSION_ACTION } from "../ports/format-level.ts";
 import {
   type ApplyOptions,
   type BarrierOptions,
@@ -51,10 +51,10 @@ import {
   type Replicator,
   type ReplicatorEvent,
   type WriteOptions,
-} from "../replicator.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
-import { Attempts } from "./attempts.js";
-import { withCallerStack } from "./caller-stack.js";
+} from "../replicator.ts";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.ts";
+import { Attempts } from "./attempts.ts";
+import { withCallerStack } from "./caller-stack.ts";
 import type {
   FromNode,
   NodeChannel,
@@ -62,16 +62,16 @@ import type {
   PositionResponse,
   ToNode,
   WriteResultData,
-} from "./channel.js";
-import { durabilityRefusal } from "./durability.js";
-import { applyHealthEvent, failedHealth } from "./health-events.js";
-import { MemberCalls } from "./member-calls.js";
-import { lacksWrite, PendingWrites } from "./pending-writes.js";
-import { retryUntilDeadline } from "./read-retries.js";
-import { SharedBarriers } from "./shared-barriers.js";
-import { startObstacles, stateProblemsOf } from "./state-problems.js";
-import { WriteBatcher } from "./write-batcher.js";
-import { WriteConsistency, type WritePolicy } from "./write-consistency.js";
+} from "./channel.ts";
+import { durabilityRefusal } from "./durability.ts";
+import { applyHealthEvent, failedHealth } from "./health-events.ts";
+import { MemberCalls } from "./member-calls.ts";
+import { lacksWrite, PendingWrites } from "./pending-writes.ts";
+import { retryUntilDeadline } from "./read-retries.ts";
+import { SharedBarriers } from "./shared-barriers.ts";
+import { startObstacles, stateProblemsOf } from "./state-problems.ts";
+import { WriteBatcher } from "./write-batcher.ts";
+import { WriteConsistency, type WritePolicy } from "./write-consistency.ts";
 
 export interface ClientDeps {
   readonly mode: Mode;

@@ -1,5 +1,5 @@
-import type { JsonValue } from "../../base/index.js";
-import type { OperationOptions } from "./base-replicator.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { OperationOptions } from "./base-replicator.ts";
 
 /**
  * A file of writes that this node had logged and a failover has discarded, kept so that an

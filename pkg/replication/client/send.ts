@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Mode } from "../replicator.js";
-import { ADMIN_COMMANDS, type AdminAction } from "../requests.js";
-import { withPlannedMove } from "./planned-move.js";
-import type { ReplicatorClient } from "./replicator-client.js";
+import type { JsonValue } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Mode } from "../replicator.ts";
+import { ADMIN_COMMANDS, type AdminAction } from "../requests.ts";
+import { withPlannedMove } from "./planned-move.ts";
+import type { ReplicatorClient } from "./replicator-client.ts";
 
 /**
  * Sends an admin command to the local node. Undefined arguments are omitted.

@@ -1,6 +1,6 @@
-import { onAbort } from "../../base/on-abort.js";
-import type { Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import { onAbort } from "../../base/on-abort.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 /**
  * DR-18: equal reads share one barrier until it is sent. A read never joins a barrier in flight,

@@ -1,4 +1,4 @@
-import { BaseReplicator, type ReplicatorDeps } from "./base-replicator.js";
+import { BaseReplicator, type ReplicatorDeps } from "./base-replicator.ts";
 
 /** Mode `standalone`: one node. A write is acknowledged once it is in the local WAL and applied. */
 export class StandaloneReplicator extends BaseReplicator<"standalone"> {

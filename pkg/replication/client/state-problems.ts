@@ -1,4 +1,4 @@
-import type { HealthProblem, ProblemCode } from "../problem.js";
+import type { HealthProblem, ProblemCode } from "../problem.ts";
 
 export type ProblemSource = () => readonly HealthProblem[];
 

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import type { RequestId } from "../../base/index.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import type { ToNode } from "./channel.js";
-import { WriteBatcher } from "./write-batcher.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import type { RequestId } from "../../base/index.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { ToNode } from "./channel.ts";
+import { WriteBatcher } from "./write-batcher.ts";
 
 const TWO_IN_FLIGHT = { ...DEFAULT_LIMITS, messagesUnderWayMax: 2 };
 

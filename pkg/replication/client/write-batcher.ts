@@ -1,11 +1,11 @@
-import type { RequestId } from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { Command } from "../command.js";
-import type { ReplicationLimits } from "../limits.js";
-import type { Write } from "../mode/tickets.js";
-import { PayloadPacker } from "../payload.js";
-import type { WriteRouting } from "../write-routing.js";
-import type { ToNode } from "./channel.js";
+import type { RequestId } from "../../base/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import type { Command } from "../command.ts";
+import type { ReplicationLimits } from "../limits.ts";
+import type { Write } from "../mode/tickets.ts";
+import { PayloadPacker } from "../payload.ts";
+import type { WriteRouting } from "../write-routing.ts";
+import type { ToNode } from "./channel.ts";
 
 /** A write before its command is encoded as a payload. */
 interface UnencodedWrite

@@ -1,16 +1,16 @@
-import type { JsonValue } from "../../base/index.js";
-import { type Clock, delay, type Timers } from "../../runtime/index.js";
-import type { Command } from "../command.js";
-import { ReplicationError } from "../errors.js";
+import type { JsonValue } from "../../base/index.ts";
+import { type Clock, delay, type Timers } from "../../runtime/index.ts";
+import type { Command } from "../command.ts";
+import { ReplicationError } from "../errors.ts";
 import {
   DURABILITIES,
   type Durability,
   type Mode,
   type Receipt,
   type WriteOptions,
-} from "../replicator.js";
-import { PendingWrites } from "./pending-writes.js";
-import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./replica-status.js";
+} from "../replicator.ts";
+import { PendingWrites } from "./pending-writes.ts";
+import { fetchReplicaStatus, type ReplicaProgress, type ReplicaStatus } from "./replica-status.ts";
 
 /**
  * The write consistency required of every write, in addition to the replication mode's default

@@ -1,7 +1,7 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import { type DiskConditions, diskPressureReason, SPACE_AVAILABLE } from "./disk-conditions.js";
-import type { PendingBatch } from "./state.js";
-import { type LogTurn, note } from "./turn.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import { type DiskConditions, diskPressureReason, SPACE_AVAILABLE } from "./disk-conditions.ts";
+import type { PendingBatch } from "./state.ts";
+import { type LogTurn, note } from "./turn.ts";
 
 /**
  * Requests that the state machine apply the entries up to `upTo`, which must be committed and

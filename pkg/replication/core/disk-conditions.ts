@@ -1,6 +1,6 @@
-import { problemIf } from "../catalogue.js";
-import { ReplicationError } from "../errors.js";
-import type { HealthProblem } from "../problem.js";
+import { problemIf } from "../catalogue.ts";
+import { ReplicationError } from "../errors.ts";
+import type { HealthProblem } from "../problem.ts";
 
 /** The disk conditions that currently restrict writes. Several may hold at once. */
 export interface DiskConditions {

@@ -1,9 +1,9 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { ErrorCode } from "../errors.js";
-import type { Health } from "../health-types.js";
-import type { Entry, HardState } from "../ports/index.js";
-import type { Durability } from "../replicator.js";
-import type { DiskCheck } from "./disk-conditions.js";
+import type { LogIndex, NodeId, Position, Term } from "../../base/index.ts";
+import type { ErrorCode } from "../errors.ts";
+import type { Health } from "../health-types.ts";
+import type { Entry, HardState } from "../ports/index.ts";
+import type { Durability } from "../replicator.ts";
+import type { DiskCheck } from "./disk-conditions.ts";
 
 /**
  * A write as submitted to the core. It consists of the log entry's payload and a ticket: the number

@@ -1,5 +1,5 @@
-import { invariant } from "../../base/index.js";
-import type { LogState, PendingBatch } from "./state.js";
+import { invariant } from "../../base/index.ts";
+import type { LogState, PendingBatch } from "./state.ts";
 
 /** @throws InvariantViolation if the log state or its pending writes are inconsistent */
 export function assertLogInvariants(s: LogState): void {

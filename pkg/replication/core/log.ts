@@ -1,11 +1,11 @@
-import { invariant, type LogIndex, type Position, type Term } from "../../base/index.js";
-import type { Entry, EntryKind, HardState } from "../ports/index.js";
-import { appended, lastPosition, type TermRun, truncated } from "../progress/index.js";
-import { setDiskConditions } from "./applying.js";
-import { FULL } from "./disk-conditions.js";
-import type { Proposal } from "./effects.js";
-import type { PendingBatch } from "./state.js";
-import { type LogTurn, refuse } from "./turn.js";
+import { invariant, type LogIndex, type Position, type Term } from "../../base/index.ts";
+import type { Entry, EntryKind, HardState } from "../ports/index.ts";
+import { appended, lastPosition, type TermRun, truncated } from "../progress/index.ts";
+import { setDiskConditions } from "./applying.ts";
+import { FULL } from "./disk-conditions.ts";
+import type { Proposal } from "./effects.ts";
+import type { PendingBatch } from "./state.ts";
+import { type LogTurn, refuse } from "./turn.ts";
 
 /**
  * The log state found on disk at startup. `terms` holds the run-length encoded terms of the entries

@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
+import type { LogIndex, NodeId, Position, Term } from "../../base/index.ts";
 import {
   onSendRequested,
   onSent,
@@ -6,8 +6,8 @@ import {
   termAt,
   toProbe,
   type WindowLimits,
-} from "../progress/index.js";
-import { type LogTurn, setPeer } from "./turn.js";
+} from "../progress/index.ts";
+import { type LogTurn, setPeer } from "./turn.ts";
 
 /**
  * An instruction from the protocol logic to the driver, which performs its I/O: read the log

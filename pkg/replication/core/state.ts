@@ -1,8 +1,8 @@
-import { type LogIndex, NO_POSITION, type NodeId, type Term } from "../../base/index.js";
-import type { HardState } from "../ports/index.js";
-import type { LogTerms } from "../progress/index.js";
-import { DISK_OK, type DiskConditions } from "./disk-conditions.js";
-import type { Effect } from "./effects.js";
+import { type LogIndex, NO_POSITION, type NodeId, type Term } from "../../base/index.ts";
+import type { HardState } from "../ports/index.ts";
+import type { LogTerms } from "../progress/index.ts";
+import { DISK_OK, type DiskConditions } from "./disk-conditions.ts";
+import type { Effect } from "./effects.ts";
 
 /** How far a write has been replicated when it is acknowledged. */
 export type Durability = Extract<Effect, { kind: "answer" }>["durability"];

@@ -1,7 +1,7 @@
-import { invariant, type LogIndex, type NodeId } from "../../base/index.js";
-import type { Entry } from "../ports/index.js";
-import type { Effect, Step } from "./effects.js";
-import type { HeldMessage, LogState } from "./state.js";
+import { invariant, type LogIndex, type NodeId } from "../../base/index.ts";
+import type { Entry } from "../ports/index.ts";
+import type { Effect, Step } from "./effects.ts";
+import type { HeldMessage, LogState } from "./state.ts";
 
 /**
  * The types that a replication mode (Raft or hot standby) supplies to the functions shared by all

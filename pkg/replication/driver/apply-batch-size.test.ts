@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ApplyBatchSize } from "./apply-batch-size.js";
+import { ApplyBatchSize } from "./apply-batch-size.ts";
 
 function sizesOf(size: ApplyBatchSize, msPerEntry: number, calls: number) {
   return Array.from({ length: calls }, () => {

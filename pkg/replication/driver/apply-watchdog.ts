@@ -1,12 +1,12 @@
-import { type Awaitable, isPromiseLike, type Position } from "../../base/index.js";
-import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
+import { type Awaitable, isPromiseLike, type Position } from "../../base/index.ts";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.ts";
 import {
   type ApplyResult,
   describeRange,
   type Entry,
   ForwardingStateMachine,
   type StateMachine,
-} from "../ports/index.js";
+} from "../ports/index.ts";
 
 export interface ApplyWatchdogDeps extends RuntimeDeps {
   readonly timeoutMs: number;

@@ -1,8 +1,8 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import type { ReplicationLimits } from "../limits.js";
-import type { CompactionCause } from "../mode/log-retention.js";
-import type { LogStore, StateMachine } from "../ports/index.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { ReplicationLimits } from "../limits.ts";
+import type { CompactionCause } from "../mode/log-retention.ts";
+import type { LogStore, StateMachine } from "../ports/index.ts";
 
 export interface CompactorDeps {
   readonly log: LogStore;

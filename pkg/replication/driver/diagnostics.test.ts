@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { type NodeDiagnostics, toClusterDiagnostics } from "./diagnostics.js";
+import type { NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { type NodeDiagnostics, toClusterDiagnostics } from "./diagnostics.ts";
 
 it("reports a member without diagnostics as unreachable", () => {
   const diagnostics = { failovers: [] } as unknown as NodeDiagnostics;

@@ -1,9 +1,9 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { FailoverEvent } from "../failover-log.js";
-import type { Health } from "../health-types.js";
-import type { LatencyMinute } from "../mode/latency-history.js";
-import type { RoundSummary } from "../verification/verification.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { FailoverEvent } from "../failover-log.ts";
+import type { Health } from "../health-types.ts";
+import type { LatencyMinute } from "../mode/latency-history.ts";
+import type { RoundSummary } from "../verification/verification.ts";
 
 /** The topic on which a node asks its own client for the problems of its secret and configuration files. */
 export const FILE_PROBLEMS_TOPIC = "file problems";

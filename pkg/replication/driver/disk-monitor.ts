@@ -1,11 +1,11 @@
-import type { FileSystem, Logger } from "../../runtime/index.js";
-import { type DiskCheck, FULL, lowDiskReason } from "../core/disk-conditions.js";
-import { isAbort } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { ReplicationLimits } from "../limits.js";
-import type { Write } from "../mode/tickets.js";
-import { unreservedBytes } from "../ports/disk-space.js";
-import type { Entry, StateMachine } from "../ports/index.js";
+import type { FileSystem, Logger } from "../../runtime/index.ts";
+import { type DiskCheck, FULL, lowDiskReason } from "../core/disk-conditions.ts";
+import { isAbort } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { ReplicationLimits } from "../limits.ts";
+import type { Write } from "../mode/tickets.ts";
+import { unreservedBytes } from "../ports/disk-space.ts";
+import type { Entry, StateMachine } from "../ports/index.ts";
 
 /**
  * Assumed bytes of disk space per payload byte: a write goes to the WAL, the state machine's

@@ -1,16 +1,16 @@
-import { isError } from "../../base/built-ins.js";
-import { InvariantViolation, invariant, type Position } from "../../base/index.js";
-import type { Core, CoreView, Effect, Input } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { WriteResult } from "../mode/tickets.js";
+import { isError } from "../../base/built-ins.ts";
+import { InvariantViolation, invariant, type Position } from "../../base/index.ts";
+import type { Core, CoreView, Effect, Input } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { WriteResult } from "../mode/tickets.ts";
 import {
   type ApplyResult,
   type Entry,
   type HardState,
   LogError,
   type LogStore,
-} from "../ports/index.js";
-import { WalApplier, type WalApplierDeps } from "./wal-applier.js";
+} from "../ports/index.ts";
+import { WalApplier, type WalApplierDeps } from "./wal-applier.ts";
 
 export type TicketResult = WriteResult & { readonly ticket: number };
 

@@ -1,8 +1,8 @@
-import type { JsonValue, LogIndex, NodeId, Term } from "../../base/index.js";
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { Health } from "../health-types.js";
-import type { LevelProtection } from "../history/health.js";
+import type { JsonValue, LogIndex, NodeId, Term } from "../../base/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Health } from "../health-types.ts";
+import type { LevelProtection } from "../history/health.ts";
 import {
   type BookmarkTimelines,
   conflictProblem,
@@ -14,12 +14,12 @@ import {
   type NodeHistory,
   type TimelineCause,
   withConflicts,
-} from "../history/index.js";
-import { lastWriteOf } from "../history/log-history.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
-import type { Mode } from "../replicator.js";
-import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
+} from "../history/index.ts";
+import { lastWriteOf } from "../history/log-history.ts";
+import type { Entry, LogStore } from "../ports/index.ts";
+import type { HealthProblem } from "../problem.ts";
+import type { Mode } from "../replicator.ts";
+import type { FormatLevelCache } from "../upgrade/format-level-cache.ts";
 
 export interface HistoryKeeperDeps {
   readonly mode: Mode;

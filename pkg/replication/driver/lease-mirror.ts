@@ -1,5 +1,5 @@
 import { join } from "node:path";
-import type { File, FileSystem } from "../../runtime/index.js";
+import type { File, FileSystem } from "../../runtime/index.ts";
 
 /** In the data directory. Its first four bytes mirror the read lease. */
 export const READ_STATUS_FILE = join("local", "read-status");

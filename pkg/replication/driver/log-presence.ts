@@ -1,6 +1,6 @@
 import { resolve } from "node:path";
-import type { FileSystem } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import type { FileSystem } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 /** Detects that the log's directory was removed or emptied. Writes to its open files still succeed. */
 export class LogPresence {

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { LogIndex, Position, Term } from "../../base/index.js";
-import type { CoreView } from "../core/effects.js";
-import type { SettleRead } from "../mode/mode.js";
-import { NodeReads } from "./node-reads.js";
+import type { LogIndex, Position, Term } from "../../base/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import type { SettleRead } from "../mode/mode.ts";
+import { NodeReads } from "./node-reads.ts";
 
 const at = (index: number): Position => ({ index: index as LogIndex, term: 1 as Term });
 

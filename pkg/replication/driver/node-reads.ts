@@ -1,9 +1,9 @@
-import type { Position } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { type CoreView, lagOf } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { SettleRead } from "../mode/mode.js";
-import { lagging, type ReadRequest, WaitingReads } from "../mode/waiting-reads.js";
+import type { Position } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { type CoreView, lagOf } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { SettleRead } from "../mode/mode.ts";
+import { lagging, type ReadRequest, WaitingReads } from "../mode/waiting-reads.ts";
 
 export interface NodeReadsDeps {
   readonly clock: Clock;

@@ -1,22 +1,22 @@
-import { closeAllInOrder, type JsonValue, type NodeId, type Position } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.js";
-import type { AbortingStateMachine } from "../abort/aborting-state-machine.js";
-import { toReplicationError } from "../admin/admin-rpc.js";
-import { problem, problemIf } from "../catalogue.js";
-import { type CoreView, lagOf } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import { ProblemLog } from "../health/problem-log.js";
-import { reportProblems } from "../health/report-problems.js";
-import { verdictOf } from "../health/verdict.js";
-import type { Health } from "../health-types.js";
-import type { LevelProtection } from "../history/health.js";
-import type { BookmarkTimelines, HistoryGate, NodeHistory } from "../history/index.js";
-import { info } from "../mode/events.js";
-import { expiredUnsent } from "../mode/expiry.js";
-import { LargeEntries } from "../mode/large-entries.js";
-import { LatencyHistory } from "../mode/latency-history.js";
-import { type ArchiveHost, type LogArchive, ownershipOf, refusalOf } from "../mode/log-archive.js";
+import { closeAllInOrder, type JsonValue, type NodeId, type Position } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Cancel, Clock, Metrics, Timers } from "../../runtime/index.ts";
+import type { AbortingStateMachine } from "../abort/aborting-state-machine.ts";
+import { toReplicationError } from "../admin/admin-rpc.ts";
+import { problem, problemIf } from "../catalogue.ts";
+import { type CoreView, lagOf } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import { ProblemLog } from "../health/problem-log.ts";
+import { reportProblems } from "../health/report-problems.ts";
+import { verdictOf } from "../health/verdict.ts";
+import type { Health } from "../health-types.ts";
+import type { LevelProtection } from "../history/health.ts";
+import type { BookmarkTimelines, HistoryGate, NodeHistory } from "../history/index.ts";
+import { info } from "../mode/events.ts";
+import { expiredUnsent } from "../mode/expiry.ts";
+import { LargeEntries } from "../mode/large-entries.ts";
+import { LatencyHistory } from "../mode/latency-history.ts";
+import { type ArchiveHost, type LogArchive, ownershipOf, refusalOf } from "../mode/log-archive.ts";
 import type {
   AdminCommand,
   AdminResult,
@@ -24,32 +24,32 @@ import type {
   MemberRequest,
   Mode,
   ModeHost,
-} from "../mode/mode.js";
-import { admitByTerm, isFenced } from "../mode/term-fence.js";
-import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "../mode/tickets.js";
-import type { ReadRequest } from "../mode/waiting-reads.js";
-import type { GateHost, WriteGate } from "../mode/write-gate.js";
-import { WriteQueue } from "../mode/write-queue.js";
-import type { ConflictEvent } from "../ports/conflict-events.js";
-import { type Entry, type LogStore, StateMachineError } from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
-import type { Mode as ModeName, ReplicatorEvent } from "../replicator.js";
-import type { SetAside } from "../set-aside/index.js";
-import type { FailedRange } from "../skip/apply-progress.js";
-import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
-import type { ApplyWatchdog } from "./apply-watchdog.js";
-import { Compactor } from "./compactor.js";
-import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.js";
-import { Driver, type TicketResult } from "./driver.js";
-import { HistoryKeeper } from "./history-keeper.js";
-import { LeaseMirror } from "./lease-mirror.js";
-import { LogPresence } from "./log-presence.js";
-import { NodeReads } from "./node-reads.js";
-import { ReadLeaseGrantor } from "./read-lease.js";
-import { checkLogMatchesState } from "./recovery-check.js";
-import { Scrubber } from "./scrubber.js";
-import { SpaceReclaimer } from "./space-reclaimer.js";
-import { SyncWatchdog } from "./sync-watchdog.js";
+} from "../mode/mode.ts";
+import { admitByTerm, isFenced } from "../mode/term-fence.ts";
+import { TicketBook, type WaitingCalls, type Write, type WriteResult } from "../mode/tickets.ts";
+import type { ReadRequest } from "../mode/waiting-reads.ts";
+import type { GateHost, WriteGate } from "../mode/write-gate.ts";
+import { WriteQueue } from "../mode/write-queue.ts";
+import type { ConflictEvent } from "../ports/conflict-events.ts";
+import { type Entry, type LogStore, StateMachineError } from "../ports/index.ts";
+import type { HealthProblem } from "../problem.ts";
+import type { Mode as ModeName, ReplicatorEvent } from "../replicator.ts";
+import type { SetAside } from "../set-aside/index.ts";
+import type { FailedRange } from "../skip/apply-progress.ts";
+import type { FormatLevelCache } from "../upgrade/format-level-cache.ts";
+import type { ApplyWatchdog } from "./apply-watchdog.ts";
+import { Compactor } from "./compactor.ts";
+import { DiskMonitor, type DiskMonitorDeps } from "./disk-monitor.ts";
+import { Driver, type TicketResult } from "./driver.ts";
+import { HistoryKeeper } from "./history-keeper.ts";
+import { LeaseMirror } from "./lease-mirror.ts";
+import { LogPresence } from "./log-presence.ts";
+import { NodeReads } from "./node-reads.ts";
+import { ReadLeaseGrantor } from "./read-lease.ts";
+import { checkLogMatchesState } from "./recovery-check.ts";
+import { Scrubber } from "./scrubber.ts";
+import { SpaceReclaimer } from "./space-reclaimer.ts";
+import { SyncWatchdog } from "./sync-watchdog.ts";
 
 export interface NodeIdentity {
   readonly mode: ModeName;

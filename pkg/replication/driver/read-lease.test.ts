@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { Position } from "../../base/index.js";
-import { type GrantorDeps, ReadLease, ReadLeaseGrantor } from "./read-lease.js";
+import type { Position } from "../../base/index.ts";
+import { type GrantorDeps, ReadLease, ReadLeaseGrantor } from "./read-lease.ts";
 
 function leader(level: "LEADER" | "ONE" = "LEADER") {
   const view = { term: 2, commitIndex: 5, lastIndex: 5 };

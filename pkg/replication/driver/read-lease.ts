@@ -1,7 +1,7 @@
-import type { LogIndex, Position, Term } from "../../base/index.js";
-import type { CoreView } from "../core/effects.js";
-import type { ReadLevel } from "../replicator.js";
-import { mirroredGrant, NO_GRANT } from "./lease-mirror.js";
+import type { LogIndex, Position, Term } from "../../base/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import type { ReadLevel } from "../replicator.ts";
+import { mirroredGrant, NO_GRANT } from "./lease-mirror.ts";
 
 /**
  * Duration of a grant. It also bounds how long a loop of reads can run without yielding to the

@@ -1,6 +1,6 @@
-import type { Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { LogStore } from "../ports/index.js";
+import type { Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { LogStore } from "../ports/index.ts";
 
 /**
  * FC-017, FC-042: checks that the state machine's last applied entry lies within the log, and that

@@ -1,5 +1,5 @@
-import { messageOf } from "../../base/message-of.js";
-import type { Cancel, Counter, Gauge, Metrics, RuntimeDeps } from "../../runtime/index.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Cancel, Counter, Gauge, Metrics, RuntimeDeps } from "../../runtime/index.ts";
 import {
   type ContentCheck,
   damageCount,
@@ -7,7 +7,7 @@ import {
   isValidContent,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
+} from "../ports/index.ts";
 
 export interface ScrubberDeps extends RuntimeDeps {
   readonly stateMachine: StateMachine;

@@ -1,12 +1,12 @@
-import type { JsonValue, LogIndex } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Clock } from "../../runtime/index.js";
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import { type CompactionCause, compactableIndex, type LogHold } from "../mode/log-retention.js";
-import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.js";
-import type { Compactor } from "./compactor.js";
-import type { DiskMonitor } from "./disk-monitor.js";
+import type { JsonValue, LogIndex } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import { type CompactionCause, compactableIndex, type LogHold } from "../mode/log-retention.ts";
+import { type LogStore, type StateMachine, StateMachineError } from "../ports/index.ts";
+import type { Compactor } from "./compactor.ts";
+import type { DiskMonitor } from "./disk-monitor.ts";
 
 /** An early compaction flushes the state machine, so the log must have grown by this much. */
 const GROWTH_BYTES_MIN = 4 * 1024 * 1024;

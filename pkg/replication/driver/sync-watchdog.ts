@@ -1,4 +1,4 @@
-import type { Clock, Logger } from "../../runtime/index.js";
+import type { Clock, Logger } from "../../runtime/index.ts";
 
 const SYNC_OVERDUE_MS = 5_000;
 /** A check that is later than this shows that the process was stalled or suspended. */

@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/support/index.js";
-import { type LogIndex, NO_POSITION } from "../../base/index.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { createMemoryStorage } from "../../storage/index.js";
-import { openSegmentedLog } from "../../wal/index.js";
-import type { Core, CoreView } from "../core/effects.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import { type Entry, StateMachineError } from "../ports/index.js";
-import { Driver } from "./driver.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/support/index.ts";
+import { type LogIndex, NO_POSITION } from "../../base/index.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { createMemoryStorage } from "../../storage/index.ts";
+import { openSegmentedLog } from "../../wal/index.ts";
+import type { Core, CoreView } from "../core/effects.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import { type Entry, StateMachineError } from "../ports/index.ts";
+import { Driver } from "./driver.ts";
 
 type Commit = { readonly kind: "commit"; readonly upTo: LogIndex };
 type Nothing = { readonly kind: "nothing" };

@@ -1,17 +1,17 @@
-import { invariant, type LogIndex, type Position } from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { Input } from "../core/effects.js";
-import type { ReplicationLimits } from "../limits.js";
+import { invariant, type LogIndex, type Position } from "../../base/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import type { Input } from "../core/effects.ts";
+import type { ReplicationLimits } from "../limits.ts";
 import {
   type ApplyResult,
   type Entry,
   type LogStore,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
-import type { FailedRange } from "../skip/apply-progress.js";
-import type { FormatLevelCache } from "../upgrade/format-level-cache.js";
-import { ApplyBatchSize } from "./apply-batch-size.js";
+} from "../ports/index.ts";
+import type { FailedRange } from "../skip/apply-progress.ts";
+import type { FormatLevelCache } from "../upgrade/format-level-cache.ts";
+import { ApplyBatchSize } from "./apply-batch-size.ts";
 
 export interface WalApplierDeps {
   readonly log: LogStore;

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.js";
+import type { NodeId } from "../../base/index.ts";
 
 /** Maximum pause before requests are sent again to a leader that has refused them. */
 const BACKOFF_MS_MAX = 200;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.js";
+import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.ts";
 
 const timeoutMs = 30_000;
 

@@ -1,15 +1,15 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { LogIndex, Term } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerPayload } from "../ports/index.js";
-import { DURABILITIES } from "../replicator.js";
+import type { LogIndex, Term } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { MessageType, type PeerPayload } from "../ports/index.ts";
+import { DURABILITIES } from "../replicator.ts";
 import {
   decodeForwardResponse,
   encodeForwardResponse,
   forwardedWrites,
   forwardMessage,
-} from "./forward-wire.js";
+} from "./forward-wire.ts";
 
 const write = fc.record(
   {

@@ -1,23 +1,23 @@
-import { isSafeCount, type JsonValue } from "../../base/index.js";
+import { isSafeCount, type JsonValue } from "../../base/index.ts";
 import {
   applicationErrorsOf,
   ERROR_CODES,
   type ErrorData,
   fromErrorData,
   toErrorData,
-} from "../errors.js";
-import type { WriteResult } from "../mode/tickets.js";
-import { type PackedPayloads, unpackPayloads } from "../payload.js";
+} from "../errors.ts";
+import type { WriteResult } from "../mode/tickets.ts";
+import { type PackedPayloads, unpackPayloads } from "../payload.ts";
 import {
   type ApplyResult,
   MessageType,
   type PeerMessage,
   type PeerPayload,
-} from "../ports/index.js";
-import { DURABILITIES, type Durability } from "../replicator.js";
-import { badField, PayloadFields } from "../wire/index.js";
-import { UNDER_ENTITY_LOCKS } from "../write-routing.js";
-import type { ForwardedWrite, Link } from "./forwarder.js";
+} from "../ports/index.ts";
+import { DURABILITIES, type Durability } from "../replicator.ts";
+import { badField, PayloadFields } from "../wire/index.ts";
+import { UNDER_ENTITY_LOCKS } from "../write-routing.ts";
+import type { ForwardedWrite, Link } from "./forwarder.ts";
 
 /** Maximum number of writes in one forwarded message. */
 export const FORWARDED_WRITES_MAX = 16_384;

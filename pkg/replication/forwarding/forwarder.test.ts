@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import type { NodeId } from "../../base/index.js";
-import { type ErrorCode, ReplicationError } from "../errors.js";
-import type { WriteResult } from "../mode/tickets.js";
-import { TransportError } from "../ports/index.js";
-import { Forwarder } from "./forwarder.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import type { NodeId } from "../../base/index.ts";
+import { type ErrorCode, ReplicationError } from "../errors.ts";
+import type { WriteResult } from "../mode/tickets.ts";
+import { TransportError } from "../ports/index.ts";
+import { Forwarder } from "./forwarder.ts";
 
 const LEADER_WAIT_MS = 1_000;
 

@@ -1,13 +1,13 @@
-import { invariant, type NodeId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { expiredUnsent } from "../mode/expiry.js";
-import { GRACE_MS_MAX } from "../mode/large-entries.js";
-import { toLeaderCallError } from "../mode/leader-call-error.js";
-import { isFenced } from "../mode/term-fence.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
-import { Backoff } from "./backoff.js";
-import { ROUTING_RULES } from "./rules.js";
+import { invariant, type NodeId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { expiredUnsent } from "../mode/expiry.ts";
+import { GRACE_MS_MAX } from "../mode/large-entries.ts";
+import { toLeaderCallError } from "../mode/leader-call-error.ts";
+import { isFenced } from "../mode/term-fence.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
+import { Backoff } from "./backoff.ts";
+import { ROUTING_RULES } from "./rules.ts";
 
 export interface ForwarderDeps {
   readonly clock: Clock;

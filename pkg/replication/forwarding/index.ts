@@ -6,7 +6,7 @@
  * refusal becomes `COMMIT_UNKNOWN`.
  */
 
-export { decodeForwardResponse, forwardMessage } from "./forward-wire.js";
-export type { ForwardedWrite } from "./forwarder.js";
-export type { LeaderRead } from "./leader-reads.js";
-export { Router, type RouterDeps } from "./router.js";
+export { decodeForwardResponse, forwardMessage } from "./forward-wire.ts";
+export type { ForwardedWrite } from "./forwarder.ts";
+export type { LeaderRead } from "./leader-reads.ts";
+export { Router, type RouterDeps } from "./router.ts";

@@ -1,9 +1,9 @@
-import type { NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { SettleRead } from "../mode/mode.js";
-import { Backoff } from "./backoff.js";
-import type { ForwarderDeps } from "./forwarder.js";
-import { ROUTING_RULES } from "./rules.js";
+import type { NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { SettleRead } from "../mode/mode.ts";
+import { Backoff } from "./backoff.ts";
+import type { ForwarderDeps } from "./forwarder.ts";
+import { ROUTING_RULES } from "./rules.ts";
 
 export interface LeaderRead {
   readonly level: "LEADER" | "QUORUM";

@@ -1,8 +1,8 @@
-import type { NodeId, Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult, SettleRead } from "../mode/mode.js";
-import { isLocalLevel, type ReadLevel } from "../replicator.js";
-import type { LeaderReads } from "./leader-reads.js";
+import type { NodeId, Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult, SettleRead } from "../mode/mode.ts";
+import { isLocalLevel, type ReadLevel } from "../replicator.ts";
+import type { LeaderReads } from "./leader-reads.ts";
 
 export interface ReadLevelsDeps {
   /** The other nodes that must confirm a read at level `ALL`. */

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.js";
-import type { NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
+import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.ts";
+import type { NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 const destinations = (node: RouterFixture) => node.confirmations.map(({ to }) => to);
 

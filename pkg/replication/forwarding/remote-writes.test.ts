@@ -1,17 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { settle } from "../../../test/support/index.js";
-import { resultOf } from "../../../test/support/router-fixture.js";
-import type { NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write } from "../mode/tickets.js";
-import { MessageType } from "../ports/index.js";
+import { settle } from "../../../test/support/index.ts";
+import { resultOf } from "../../../test/support/router-fixture.ts";
+import type { NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write } from "../mode/tickets.ts";
+import { MessageType } from "../ports/index.ts";
 import {
   decodeForwardResponse,
   encodeForwardResponse,
   forwardedWrites,
   forwardMessage,
-} from "./forward-wire.js";
-import { RemoteWrites } from "./remote-writes.js";
+} from "./forward-wire.ts";
+import { RemoteWrites } from "./remote-writes.ts";
 
 const WRITE = { payload: Uint8Array.of(1) };
 

@@ -1,16 +1,16 @@
-import { isSafeCount, type NodeId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
-import type { PeerMessage } from "../ports/index.js";
+import { isSafeCount, type NodeId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
+import type { PeerMessage } from "../ports/index.ts";
 import {
   encodeForwardResponse,
   forwardedWrites,
   linkOf,
   OUT_OF_ORDER_RESPONSE,
-} from "./forward-wire.js";
-import type { ForwardedWrite } from "./forwarder.js";
-import { type Chain, ROUTING_RULES } from "./rules.js";
+} from "./forward-wire.ts";
+import type { ForwardedWrite } from "./forwarder.ts";
+import { type Chain, ROUTING_RULES } from "./rules.ts";
 
 /** Maximum number of in-flight writes forwarded by other nodes. Further ones are refused. */
 const REMOTE_WRITES_MAX = 50_000;

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import { NO_POSITION, type NodeId, toLogIndex } from "../../base/index.js";
-import { type ErrorCode, ReplicationError } from "../errors.js";
-import type { Write } from "../mode/tickets.js";
-import type { PeerMessage } from "../ports/index.js";
-import { forwardedWrites, forwardMessage } from "./forward-wire.js";
-import { RemoteWrites } from "./remote-writes.js";
-import { Router } from "./router.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import { NO_POSITION, type NodeId, toLogIndex } from "../../base/index.ts";
+import { type ErrorCode, ReplicationError } from "../errors.ts";
+import type { Write } from "../mode/tickets.ts";
+import type { PeerMessage } from "../ports/index.ts";
+import { forwardedWrites, forwardMessage } from "./forward-wire.ts";
+import { RemoteWrites } from "./remote-writes.ts";
+import { Router } from "./router.ts";
 
 const SELF = "n1" as NodeId;
 

@@ -1,18 +1,18 @@
-import type { NodeId } from "../../base/index.js";
-import { extraTimeoutMs, GRACE_MS_MAX } from "../mode/large-entries.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
-import type { PeerMessage } from "../ports/index.js";
-import { decodeForwardResponse, forwardMessage, isOutOfOrder } from "./forward-wire.js";
+import type { NodeId } from "../../base/index.ts";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../mode/large-entries.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
+import type { PeerMessage } from "../ports/index.ts";
+import { decodeForwardResponse, forwardMessage, isOutOfOrder } from "./forward-wire.ts";
 import {
   type ForwardedWrite,
   Forwarder,
   type ForwarderDeps,
   type Link,
   REFUSAL_MS,
-} from "./forwarder.js";
-import { LeaderReads, type LeaderReadsDeps } from "./leader-reads.js";
-import { ReadLevels, type ReadLevelsDeps } from "./read-levels.js";
-import { RemoteWrites } from "./remote-writes.js";
+} from "./forwarder.ts";
+import { LeaderReads, type LeaderReadsDeps } from "./leader-reads.ts";
+import { ReadLevels, type ReadLevelsDeps } from "./read-levels.ts";
+import { RemoteWrites } from "./remote-writes.ts";
 
 export interface RouterDeps
   extends Omit<ForwarderDeps, "forward">,

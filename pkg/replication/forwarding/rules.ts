@@ -1,4 +1,4 @@
-import type { ErrorCode } from "../errors.js";
+import type { ErrorCode } from "../errors.ts";
 
 /** The forwarded messages of one node, as the leader has received them. */
 export interface Chain {

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.js";
-import { ReplicationError } from "../errors.js";
-import { GRACE_MS_MAX } from "../mode/large-entries.js";
-import type { WriteRouting } from "../write-routing.js";
+import { LEADER_WAIT_MS, RETRY_MS, RouterFixture } from "../../../test/support/router-fixture.ts";
+import { ReplicationError } from "../errors.ts";
+import { GRACE_MS_MAX } from "../mode/large-entries.ts";
+import type { WriteRouting } from "../write-routing.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,8 +1,8 @@
-import type { NodeId, Term } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult } from "../mode/mode.js";
-import type { Refusal } from "../mode/tickets.js";
-import type { HaEffect } from "./core/effects.js";
+import type { NodeId, Term } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult } from "../mode/mode.ts";
+import type { Refusal } from "../mode/tickets.ts";
+import type { HaEffect } from "./core/effects.ts";
 
 export type Done = Extract<HaEffect, { kind: "done" | "read_ready" }>;
 

@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 export interface AppliedWaitsDeps {
   readonly timers: Timers;

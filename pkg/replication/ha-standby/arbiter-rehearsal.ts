@@ -1,6 +1,6 @@
-import { problem } from "../catalogue.js";
-import type { Rehearsal } from "../health/rehearsals.js";
-import type { Arbiter } from "../ports/index.js";
+import { problem } from "../catalogue.ts";
+import type { Rehearsal } from "../health/rehearsals.ts";
+import type { Arbiter } from "../ports/index.ts";
 
 /** @param primaryEpoch - the epoch of the primary that this node follows, or 0 */
 export function arbiterRehearsal(arbiter: Arbiter, primaryEpoch: number): Rehearsal {

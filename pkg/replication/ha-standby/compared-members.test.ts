@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { NodeId } from "../../base/index.js";
-import { comparedMembers } from "./mode.js";
+import type { NodeId } from "../../base/index.ts";
+import { comparedMembers } from "./mode.ts";
 
 const ids = ["a", "b", "c"] as NodeId[];
 const [a, b, c] = ids as [NodeId, NodeId, NodeId];

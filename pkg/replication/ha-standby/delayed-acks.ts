@@ -1,6 +1,6 @@
-import type { NodeId } from "../../base/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import type { WalAck, WalBatch } from "./messages.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import type { WalAck, WalBatch } from "./messages.ts";
 
 /** How long the report of a sync waits for the next batch, whose response would replace it. */
 export const ACK_DELAY_MS = 2;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import type { NodeId } from "../../base/index.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { FailoverPause, type FailoverPauseHost } from "./failover-pause.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import type { NodeId } from "../../base/index.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { FailoverPause, type FailoverPauseHost } from "./failover-pause.ts";
 
 const HOUR_MS = 3_600_000;
 

@@ -1,9 +1,9 @@
-import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, Handler } from "../mode/mode.js";
+import { isSafeCount, type JsonValue, type NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { Clock, FileSystem, Gauge, Logger, Metrics } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, Handler } from "../mode/mode.ts";
 
 const FILE = "failover-pause.json";
 const BYTES_MAX = 1_024;

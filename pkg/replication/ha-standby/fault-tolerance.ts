@@ -1,5 +1,5 @@
-import type { Health } from "../health-types.js";
-import type { HaSettings } from "./mode-deps.js";
+import type { Health } from "../health-types.ts";
+import type { HaSettings } from "./mode-deps.ts";
 
 /** The parts of a pair that work. */
 interface Availability {

@@ -1,18 +1,18 @@
-import type { NodeId } from "../../base/index.js";
-import { problem, problemIf } from "../catalogue.js";
-import { diskProblems } from "../core/disk-conditions.js";
-import { withReadiness } from "../health/member-readiness.js";
-import type { Health, PeerHealth } from "../health-types.js";
-import type { ModeHealth } from "../mode/mode.js";
-import type { LogStore } from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
-import { lagBytes, type ReplicaPosition } from "../progress/index.js";
-import type { HaState } from "./core/state.js";
-import type { HaCore } from "./core/step.js";
-import { type HaView, LOG_INCOMPLETE, type StandbyView } from "./core/view.js";
-import { pairFaultTolerance } from "./fault-tolerance.js";
-import type { HaSettings } from "./mode-deps.js";
-import type { PeerAddress } from "./peers.js";
+import type { NodeId } from "../../base/index.ts";
+import { problem, problemIf } from "../catalogue.ts";
+import { diskProblems } from "../core/disk-conditions.ts";
+import { withReadiness } from "../health/member-readiness.ts";
+import type { Health, PeerHealth } from "../health-types.ts";
+import type { ModeHealth } from "../mode/mode.ts";
+import type { LogStore } from "../ports/index.ts";
+import type { HealthProblem } from "../problem.ts";
+import { lagBytes, type ReplicaPosition } from "../progress/index.ts";
+import type { HaState } from "./core/state.ts";
+import type { HaCore } from "./core/step.ts";
+import { type HaView, LOG_INCOMPLETE, type StandbyView } from "./core/view.ts";
+import { pairFaultTolerance } from "./fault-tolerance.ts";
+import type { HaSettings } from "./mode-deps.ts";
+import type { PeerAddress } from "./peers.ts";
 
 export interface HealthDeps {
   readonly own: PeerAddress;

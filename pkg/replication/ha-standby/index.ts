@@ -18,5 +18,5 @@
  * (`semi_sync`) or durable on all of them (`sync`). It is then applied and acknowledged.
  */
 
-export type { HaSettings } from "./mode-deps.js";
-export { openHaStandby } from "./open-ha-standby.js";
+export type { HaSettings } from "./mode-deps.ts";
+export { openHaStandby } from "./open-ha-standby.ts";

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { toLogIndex, toTerm } from "../../base/index.js";
-import { InstallMarker } from "./install-marker.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { toLogIndex, toTerm } from "../../base/index.ts";
+import { InstallMarker } from "./install-marker.ts";
 
 const POSITION = { index: toLogIndex(70), term: toTerm(4) };
 

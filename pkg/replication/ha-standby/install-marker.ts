@@ -1,7 +1,7 @@
-import { isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import { isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 const FILE = "installing.json";
 const BYTES_MAX = 4_096;

@@ -1,14 +1,14 @@
-import type { NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import type { NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 import {
   type Arbiter,
   ArbiterError,
   type LeaseRecord,
   type LeaseResponse,
-} from "../ports/index.js";
-import type { ArbiterRequest, HaInput } from "./core/effects.js";
+} from "../ports/index.ts";
+import type { ArbiterRequest, HaInput } from "./core/effects.ts";
 
 export interface LeaseKeeperDeps {
   readonly arbiter: Arbiter;

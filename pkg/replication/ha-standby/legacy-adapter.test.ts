@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { NO_POSITION } from "../../base/index.js";
-import { CommandType } from "../command.js";
-import { decodeEnvelope, envelopeHead, envelopeTail } from "../command-envelope.js";
-import { decodeLevel, LEVEL_FLOOR, LEVEL_NEWEST } from "../ports/format-level.js";
-import { MessageType } from "../ports/index.js";
-import { LegacyAdapter } from "./legacy-adapter.js";
+import { NO_POSITION } from "../../base/index.ts";
+import { CommandType } from "../command.ts";
+import { decodeEnvelope, envelopeHead, envelopeTail } from "../command-envelope.ts";
+import { decodeLevel, LEVEL_FLOOR, LEVEL_NEWEST } from "../ports/format-level.ts";
+import { MessageType } from "../ports/index.ts";
+import { LegacyAdapter } from "./legacy-adapter.ts";
 
 const command = (type: number, data: object) =>
   Buffer.from(

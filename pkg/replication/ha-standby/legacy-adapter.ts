@@ -4,7 +4,7 @@ import {
   type NodeId,
   type Term,
   toLogIndex,
-} from "../../base/index.js";
+} from "../../base/index.ts";
 import {
   decodeLevel,
   type Entry,
@@ -14,12 +14,12 @@ import {
   type LogStore,
   MessageType,
   type PeerMessage,
-} from "../ports/index.js";
-import { type FormatLevelCache, isNewLog } from "../upgrade/index.js";
-import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.js";
-import { escapeKeys, unescapeKeys } from "./legacy-keys.js";
-import type { EpochTable, HaMessage, WalBatch } from "./messages.js";
-import { HA_WIRE_LIMITS } from "./wire/index.js";
+} from "../ports/index.ts";
+import { type FormatLevelCache, isNewLog } from "../upgrade/index.ts";
+import { PayloadFields, type PayloadRecord, toRecord } from "../wire/index.ts";
+import { escapeKeys, unescapeKeys } from "./legacy-keys.ts";
+import type { EpochTable, HaMessage, WalBatch } from "./messages.ts";
+import { HA_WIRE_LIMITS } from "./wire/index.ts";
 
 /** Placeholder for the disk id of a peer that runs NornicDB and so sends none. */
 const NO_DISK = "nornicdb";

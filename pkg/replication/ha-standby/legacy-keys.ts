@@ -3,8 +3,8 @@
  * marks a typed value. NornicDB has no typed values, and sends such keys as they are.
  */
 
-import { CommandType } from "../command.js";
-import { asText, decodeEnvelope, parseObject, replaceCommand } from "../command-envelope.js";
+import { CommandType } from "../command.ts";
+import { asText, decodeEnvelope, parseObject, replaceCommand } from "../command-envelope.ts";
 
 const WITH_PROPERTIES: readonly unknown[] = [
   CommandType.createNode,

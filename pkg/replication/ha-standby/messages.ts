@@ -1,6 +1,6 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { SendEntries } from "../core/sending.js";
-import type { Entry } from "../ports/index.js";
+import type { LogIndex, NodeId, Position, Term } from "../../base/index.ts";
+import type { SendEntries } from "../core/sending.ts";
+import type { Entry } from "../ports/index.ts";
 
 /**
  * Messages between a primary and its standbys. They are plain data; the transport supplies the

@@ -1,11 +1,11 @@
-import type { NodeId } from "../../base/index.js";
-import type { Clock, Counter, Gauge, Metrics } from "../../runtime/index.js";
-import type { LogStore } from "../ports/index.js";
-import { lagBytes } from "../progress/index.js";
-import type { HaState } from "./core/state.js";
-import type { HaCore } from "./core/step.js";
-import type { WalBatch } from "./messages.js";
-import { SendLatency } from "./send-latency.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Clock, Counter, Gauge, Metrics } from "../../runtime/index.ts";
+import type { LogStore } from "../ports/index.ts";
+import { lagBytes } from "../progress/index.ts";
+import type { HaState } from "./core/state.ts";
+import type { HaCore } from "./core/step.ts";
+import type { WalBatch } from "./messages.ts";
+import { SendLatency } from "./send-latency.ts";
 
 export interface HaMetricsDeps {
   readonly core: HaCore;

@@ -1,15 +1,15 @@
-import type { Metrics } from "../../runtime/index.js";
-import type { Effect } from "../core/effects.js";
-import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.js";
-import type { PromiseFile } from "../peers/promise-file.js";
-import type { Arbiter } from "../ports/index.js";
-import type { SalvageSnapshots } from "../salvage/salvage-snapshots.js";
-import type { HaEffect } from "./core/effects.js";
-import type { SyncMode } from "./core/options.js";
-import type { HaCore } from "./core/step.js";
-import type { FailoverPause } from "./failover-pause.js";
-import type { InstallMarker } from "./install-marker.js";
-import type { PeerAddress } from "./peers.js";
+import type { Metrics } from "../../runtime/index.ts";
+import type { Effect } from "../core/effects.ts";
+import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.ts";
+import type { PromiseFile } from "../peers/promise-file.ts";
+import type { Arbiter } from "../ports/index.ts";
+import type { SalvageSnapshots } from "../salvage/salvage-snapshots.ts";
+import type { HaEffect } from "./core/effects.ts";
+import type { SyncMode } from "./core/options.ts";
+import type { HaCore } from "./core/step.ts";
+import type { FailoverPause } from "./failover-pause.ts";
+import type { InstallMarker } from "./install-marker.ts";
+import type { PeerAddress } from "./peers.ts";
 
 /** The effects that the driver leaves to this mode. */
 export type HaOwnEffect = Exclude<HaEffect, Pick<Effect, "kind">>;

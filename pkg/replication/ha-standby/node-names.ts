@@ -1,9 +1,9 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { HaEffect, HaStep } from "./core/effects.js";
-import type { HaState } from "./core/state.js";
-import type { HaPeers, PeerAddress } from "./peers.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { HaEffect, HaStep } from "./core/effects.ts";
+import type { HaState } from "./core/state.ts";
+import type { HaPeers, PeerAddress } from "./peers.ts";
 
 export interface NodeNamesDeps {
   readonly named: boolean;

@@ -1,5 +1,5 @@
-import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.js";
-import type { HaNote } from "./core/effects.js";
+import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.ts";
+import type { HaNote } from "./core/effects.ts";
 
 export const HA_EVENTS: EventTexts<HaNote> = {
   ...COMMON_EVENTS,

@@ -1,15 +1,15 @@
 import { join } from "node:path";
-import { noMetrics } from "../../runtime/index.js";
-import { PromiseFile } from "../peers/promise-file.js";
-import type { LogStore, StateMachine } from "../ports/index.js";
-import { SALVAGE_DIRECTORY } from "../salvage/salvage-files.js";
-import { SalvageSnapshots } from "../salvage/salvage-snapshots.js";
-import { DEFAULT_HA_LIMITS, type HaTicks } from "./core/options.js";
-import { createHaCore } from "./core/step.js";
-import { FailoverPause } from "./failover-pause.js";
-import { InstallMarker } from "./install-marker.js";
-import { HaMode } from "./mode.js";
-import type { HaSettings, HaTiming, OpenHaStandbyDeps } from "./mode-deps.js";
+import { noMetrics } from "../../runtime/index.ts";
+import { PromiseFile } from "../peers/promise-file.ts";
+import type { LogStore, StateMachine } from "../ports/index.ts";
+import { SALVAGE_DIRECTORY } from "../salvage/salvage-files.ts";
+import { SalvageSnapshots } from "../salvage/salvage-snapshots.ts";
+import { DEFAULT_HA_LIMITS, type HaTicks } from "./core/options.ts";
+import { createHaCore } from "./core/step.ts";
+import { FailoverPause } from "./failover-pause.ts";
+import { InstallMarker } from "./install-marker.ts";
+import { HaMode } from "./mode.ts";
+import type { HaSettings, HaTiming, OpenHaStandbyDeps } from "./mode-deps.ts";
 
 /** The default lease TTL of the last release that stores no promise. */
 const UNSTORED_PROMISE_MS = 1_200;

@@ -1,13 +1,13 @@
-import type { NodeId, Term } from "../../base/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { InFlightAppends } from "../peers/in-flight-appends.js";
-import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.js";
-import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
-import { isConnectionRefused, MessageType } from "../ports/index.js";
-import { DelayedAcks } from "./delayed-acks.js";
-import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy-adapter.js";
-import type { HaMessage, PositionQuery } from "./messages.js";
+import type { NodeId, Term } from "../../base/index.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { InFlightAppends } from "../peers/in-flight-appends.ts";
+import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.ts";
+import type { PeerConnection, PeerMessage, Transport } from "../ports/index.ts";
+import { isConnectionRefused, MessageType } from "../ports/index.ts";
+import { DelayedAcks } from "./delayed-acks.ts";
+import { LegacyAdapter, type LegacyAdapterDeps } from "./legacy-adapter.ts";
+import type { HaMessage, PositionQuery } from "./messages.ts";
 import {
   type HaSender,
   helloMessage,
@@ -17,7 +17,7 @@ import {
   senderOf,
   toHaMessage,
   toPeerMessage,
-} from "./wire/index.js";
+} from "./wire/index.ts";
 
 export interface PeerAddress {
   readonly id: NodeId;

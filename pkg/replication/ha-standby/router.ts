@@ -1,9 +1,9 @@
-import { type LogIndex, type NodeId, toLogIndex } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { Router, type RouterDeps } from "../forwarding/index.js";
-import type { SettleRead } from "../mode/mode.js";
-import type { Refusal, Write } from "../mode/tickets.js";
-import type { HaView } from "./core/view.js";
+import { type LogIndex, type NodeId, toLogIndex } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { Router, type RouterDeps } from "../forwarding/index.ts";
+import type { SettleRead } from "../mode/mode.ts";
+import type { Refusal, Write } from "../mode/tickets.ts";
+import type { HaView } from "./core/view.ts";
 
 export interface HaRouterDeps extends Omit<RouterDeps, "leader" | "noLeader" | "confirm"> {
   /** Requests a read index from this node's core. */

@@ -1,7 +1,7 @@
 import { expect, test } from "vitest";
-import type { LogIndex } from "../../base/index.js";
-import { noMetrics } from "../../runtime/index.js";
-import { SendLatency } from "./send-latency.js";
+import type { LogIndex } from "../../base/index.ts";
+import { noMetrics } from "../../runtime/index.ts";
+import { SendLatency } from "./send-latency.ts";
 
 const at = (index: number) => index as LogIndex;
 

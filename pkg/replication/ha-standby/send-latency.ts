@@ -1,5 +1,5 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Clock, Histogram, Metrics } from "../../runtime/index.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Clock, Histogram, Metrics } from "../../runtime/index.ts";
 
 /**
  * Maximum number of unsent log appends whose time is recorded. Further appends share the timestamp

@@ -1,15 +1,15 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerMessage } from "../ports/index.js";
+import type { LogIndex, NodeId, Position, Term } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { MessageType, type PeerMessage } from "../ports/index.ts";
 import {
   type ReceivedSnapshot,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,
-} from "../snapshot/index.js";
-import { PayloadFields } from "../wire/index.js";
-import type { HaInput } from "./core/effects.js";
-import type { InstallMarker } from "./install-marker.js";
+} from "../snapshot/index.ts";
+import { PayloadFields } from "../wire/index.ts";
+import type { HaInput } from "./core/effects.ts";
+import type { InstallMarker } from "./install-marker.ts";
 
 export interface HaSnapshotsDeps extends SnapshotTransfersDeps {
   readonly installing: InstallMarker;

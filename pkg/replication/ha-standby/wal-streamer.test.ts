@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
-import type { SendEntries } from "../core/sending.js";
-import { InFlightAppends } from "../peers/in-flight-appends.js";
-import type { LogStore } from "../ports/index.js";
-import type { HaInput } from "./core/effects.js";
-import type { HaState } from "./core/state.js";
-import type { WalBatch } from "./messages.js";
-import { WalStreamer } from "./wal-streamer.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import type { LogIndex, NodeId, Term } from "../../base/index.ts";
+import type { SendEntries } from "../core/sending.ts";
+import { InFlightAppends } from "../peers/in-flight-appends.ts";
+import type { LogStore } from "../ports/index.ts";
+import type { HaInput } from "./core/effects.ts";
+import type { HaState } from "./core/state.ts";
+import type { WalBatch } from "./messages.ts";
+import { WalStreamer } from "./wal-streamer.ts";
 
 const to = "b" as NodeId;
 const BATCH_TIMEOUT_MS = 10;

@@ -1,13 +1,13 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import type { SendEntries } from "../core/sending.js";
-import type { Durability } from "../core/state.js";
-import type { Write } from "../mode/tickets.js";
-import { type EntriesReceiver, sendEntries } from "../peers/send-entries.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import type { HaInput } from "./core/effects.js";
-import type { HaState } from "./core/state.js";
-import { toWalBatch, type WalBatch } from "./messages.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import type { SendEntries } from "../core/sending.ts";
+import type { Durability } from "../core/state.ts";
+import type { Write } from "../mode/tickets.ts";
+import { type EntriesReceiver, sendEntries } from "../peers/send-entries.ts";
+import type { Entry, LogStore } from "../ports/index.ts";
+import type { HaInput } from "./core/effects.ts";
+import type { HaState } from "./core/state.ts";
+import { toWalBatch, type WalBatch } from "./messages.ts";
 
 export interface WalStreamerDeps extends EntriesReceiver<WalBatch> {
   readonly log: LogStore;

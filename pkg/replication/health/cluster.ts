@@ -1,6 +1,6 @@
-import { problem } from "../catalogue.js";
-import type { Health } from "../health-types.js";
-import type { HealthProblem } from "../problem.js";
+import { problem } from "../catalogue.ts";
+import type { Health } from "../health-types.ts";
+import type { HealthProblem } from "../problem.ts";
 
 /**
  * Lists a node's problems, followed by those that only other members report.

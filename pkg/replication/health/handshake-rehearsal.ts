@@ -1,7 +1,7 @@
-import { problem } from "../catalogue.js";
-import { type Transport, TransportError } from "../ports/index.js";
-import type { ProblemCode } from "../problem.js";
-import type { Rehearsal } from "./rehearsals.js";
+import { problem } from "../catalogue.ts";
+import { type Transport, TransportError } from "../ports/index.ts";
+import type { ProblemCode } from "../problem.ts";
+import type { Rehearsal } from "./rehearsals.ts";
 
 const NOT_CONNECTED: readonly ProblemCode[] = [
   "member_down",

@@ -1,4 +1,4 @@
-import type { PeerHealth } from "../health-types.js";
+import type { PeerHealth } from "../health-types.ts";
 
 /** The limit of the cause in a heartbeat response, which must be printable ASCII. */
 export const UNREADY_CHARS_MAX = 256;

@@ -1,6 +1,6 @@
-import type { Clock, Logger } from "../../runtime/index.js";
-import { PROBLEM_KINDS } from "../catalogue.js";
-import type { HealthProblem, ProblemCode } from "../problem.js";
+import type { Clock, Logger } from "../../runtime/index.ts";
+import { PROBLEM_KINDS } from "../catalogue.ts";
+import type { HealthProblem, ProblemCode } from "../problem.ts";
 
 const REVIEW_INTERVAL_MS = 5_000;
 /** Longer than an election, a failover or the restart of a member. */

@@ -1,5 +1,5 @@
-import type { Counter, Metrics } from "../../runtime/index.js";
-import type { RegionHealth } from "../health-types.js";
+import type { Counter, Metrics } from "../../runtime/index.ts";
+import type { RegionHealth } from "../health-types.ts";
 
 /** Per-region gauges. Only the leader exports them. */
 export class RegionMetrics {

@@ -1,6 +1,6 @@
-import { problemIf } from "../catalogue.js";
-import type { RegionHealth } from "../health-types.js";
-import type { Diagnosis, HealthProblem, ProblemCode } from "../problem.js";
+import { problemIf } from "../catalogue.ts";
+import type { RegionHealth } from "../health-types.ts";
+import type { Diagnosis, HealthProblem, ProblemCode } from "../problem.ts";
 
 /** @param diagnosis - what `report.reason` was rendered from */
 export function regionProblems(report: RegionHealth, diagnosis?: Diagnosis): HealthProblem[] {

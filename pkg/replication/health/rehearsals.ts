@@ -1,6 +1,6 @@
-import { messageOf } from "../../base/message-of.js";
-import type { Clock } from "../../runtime/index.js";
-import type { HealthProblem } from "../problem.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { HealthProblem } from "../problem.ts";
 
 const INTERVAL_MS = 60_000;
 /** The interval after a failure. */

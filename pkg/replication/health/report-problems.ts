@@ -1,7 +1,7 @@
-import { sh } from "../../base/shell.js";
-import { problem, problemIf } from "../catalogue.js";
-import type { BackupHealth, Divergence, Health, PeerHealth } from "../health-types.js";
-import { byCommand, type HealthProblem } from "../problem.js";
+import { sh } from "../../base/shell.ts";
+import { problem, problemIf } from "../catalogue.ts";
+import type { BackupHealth, Divergence, Health, PeerHealth } from "../health-types.ts";
+import { byCommand, type HealthProblem } from "../problem.ts";
 
 /** A new leader's first upload normally finishes within this time. */
 const FIRST_UPLOAD_MS = 10_000;

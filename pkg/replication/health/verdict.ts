@@ -1,6 +1,6 @@
-import { type CheckName, inOrder, PROBLEM_KINDS } from "../catalogue.js";
-import type { Health } from "../health-types.js";
-import type { HealthProblem } from "../problem.js";
+import { type CheckName, inOrder, PROBLEM_KINDS } from "../catalogue.ts";
+import type { Health } from "../health-types.ts";
+import type { HealthProblem } from "../problem.ts";
 
 export type Verdict = Pick<Health, "state" | "reason" | "healthy" | "problems">;
 

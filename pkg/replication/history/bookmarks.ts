@@ -1,7 +1,7 @@
-import { beginsHistory, type Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Bookmark } from "../replicator.js";
-import { TIMELINES_MAX, type Timeline, type TimelineCause } from "./history.js";
+import { beginsHistory, type Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Bookmark } from "../replicator.ts";
+import { TIMELINES_MAX, type Timeline, type TimelineCause } from "./history.ts";
 
 /** What a node's client needs to issue and check bookmarks without a call to the node. */
 export interface BookmarkTimelines {

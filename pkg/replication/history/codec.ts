@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../base/index.js";
-import type { PeerPayload } from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
-import type { HistoryReport } from "./conflict.js";
-import { CAUSES, type History, type Origin, TIMELINES_MAX, type Timeline } from "./history.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { PeerPayload } from "../ports/index.ts";
+import { PayloadFields } from "../wire/index.ts";
+import type { HistoryReport } from "./conflict.ts";
+import { CAUSES, type History, type Origin, TIMELINES_MAX, type Timeline } from "./history.ts";
 
 const ID_LENGTH_MAX = 64;
 const LOST_MAX = 1_024;

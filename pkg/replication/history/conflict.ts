@@ -1,5 +1,5 @@
-import { compareHistories, type History, historyUpTo, type Relation } from "./history.js";
-import { HISTORY_RULES } from "./rules.js";
+import { compareHistories, type History, historyUpTo, type Relation } from "./history.ts";
+import { HISTORY_RULES } from "./rules.ts";
 
 /** What a node tells its peers about its log. */
 export interface HistoryReport {

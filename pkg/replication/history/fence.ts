@@ -1,9 +1,9 @@
 /** What a recovery that a node's log does not contain means for that node. Pure. */
 
-import type { HistoryConflict } from "../health-types.js";
-import { compareHistories, type History, historyUpTo } from "./history.js";
-import { HISTORY_RULES } from "./rules.js";
-import { lastRecoveryOf } from "./supersession.js";
+import type { HistoryConflict } from "../health-types.ts";
+import { compareHistories, type History, historyUpTo } from "./history.ts";
+import { HISTORY_RULES } from "./rules.ts";
+import { lastRecoveryOf } from "./supersession.ts";
 
 export interface Fence {
   /**

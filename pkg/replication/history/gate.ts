@@ -1,17 +1,17 @@
-import type { NodeId } from "../../base/index.js";
-import type { Clock, Logger } from "../../runtime/index.js";
-import type { CoreView } from "../core/effects.js";
-import type { HistoryConflict } from "../health-types.js";
-import type { LogStore, PeerGate, PeerPayload } from "../ports/index.js";
-import { decodeReport, encodeReport } from "./codec.js";
-import { committedOf, findConflict, type HistoryReport, yieldsFork } from "./conflict.js";
-import { type Fence, fenceOf, type OwnLog, replacesFence } from "./fence.js";
-import { describeConflict } from "./health.js";
-import { compareHistories, type History, historyUpTo } from "./history.js";
-import { lastWriteOf } from "./log-history.js";
-import type { NodeHistory } from "./node-history.js";
-import { HISTORY_RULES } from "./rules.js";
-import type { SupersededSide } from "./supersession.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Clock, Logger } from "../../runtime/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import type { HistoryConflict } from "../health-types.ts";
+import type { LogStore, PeerGate, PeerPayload } from "../ports/index.ts";
+import { decodeReport, encodeReport } from "./codec.ts";
+import { committedOf, findConflict, type HistoryReport, yieldsFork } from "./conflict.ts";
+import { type Fence, fenceOf, type OwnLog, replacesFence } from "./fence.ts";
+import { describeConflict } from "./health.ts";
+import { compareHistories, type History, historyUpTo } from "./history.ts";
+import { lastWriteOf } from "./log-history.ts";
+import type { NodeHistory } from "./node-history.ts";
+import { HISTORY_RULES } from "./rules.ts";
+import type { SupersededSide } from "./supersession.ts";
 
 /** A node that serves clients forgets a conflict once the peer has been silent for this long. */
 const CONFLICT_EXPIRY_MS = 30_000;

@@ -1,9 +1,9 @@
-import { problem } from "../catalogue.js";
-import type { HistoryConflict, HistoryHealth, PeerHealth } from "../health-types.js";
-import { type FormatInfo, LEVEL_FLOOR } from "../ports/index.js";
-import { byCommand, type HealthProblem } from "../problem.js";
-import type { Mode } from "../replicator.js";
-import type { History } from "./history.js";
+import { problem } from "../catalogue.ts";
+import type { HistoryConflict, HistoryHealth, PeerHealth } from "../health-types.ts";
+import { type FormatInfo, LEVEL_FLOOR } from "../ports/index.ts";
+import { byCommand, type HealthProblem } from "../problem.ts";
+import type { Mode } from "../replicator.ts";
+import type { History } from "./history.ts";
 
 export function describeConflict({
   peer,

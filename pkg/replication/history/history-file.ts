@@ -1,12 +1,12 @@
 import { crc32 } from "node:zlib";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import type { HistoryConflict } from "../health-types.js";
-import type { PeerPayload } from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
-import { decodeFence, decodeHistory, encodeFence, encodeHistory } from "./codec.js";
-import { EMPTY_HISTORY, type History } from "./history.js";
-import { historyOfLog, type KnownHistories, type LogShape } from "./log-history.js";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import type { HistoryConflict } from "../health-types.ts";
+import type { PeerPayload } from "../ports/index.ts";
+import { PayloadFields } from "../wire/index.ts";
+import { decodeFence, decodeHistory, encodeFence, encodeHistory } from "./codec.ts";
+import { EMPTY_HISTORY, type History } from "./history.ts";
+import { historyOfLog, type KnownHistories, type LogShape } from "./log-history.ts";
 
 export const HISTORY_FILE = "history.json";
 const FORMAT = 1;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { silentLogger } from "../../runtime/index.js";
-import { checkTimeline, timelineOf } from "./bookmarks.js";
-import { HistoryGate } from "./gate.js";
-import { compareHistories, TIMELINES_MAX } from "./history.js";
-import { readStoredHistory } from "./history-file.js";
-import { NodeHistory } from "./node-history.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { silentLogger } from "../../runtime/index.ts";
+import { checkTimeline, timelineOf } from "./bookmarks.ts";
+import { HistoryGate } from "./gate.ts";
+import { compareHistories, TIMELINES_MAX } from "./history.ts";
+import { readStoredHistory } from "./history-file.ts";
+import { NodeHistory } from "./node-history.ts";
 
 /** A node whose log is a list of entries with unique contents. */
 class ModelNode {

@@ -4,10 +4,10 @@
  * them. See `docs/architecture/history.md`.
  */
 
-export { type BookmarkTimelines, checkTimeline, NO_TIMELINES, timelineOf } from "./bookmarks.js";
-export { decodeHistory, encodeHistory } from "./codec.js";
-export { HistoryGate, isWriter } from "./gate.js";
-export { conflictProblem, describeConflict, historyHealth, withConflicts } from "./health.js";
+export { type BookmarkTimelines, checkTimeline, NO_TIMELINES, timelineOf } from "./bookmarks.ts";
+export { decodeHistory, encodeHistory } from "./codec.ts";
+export { HistoryGate, isWriter } from "./gate.ts";
+export { conflictProblem, describeConflict, historyHealth, withConflicts } from "./health.ts";
 export {
   compareHistories,
   EMPTY_HISTORY,
@@ -19,15 +19,15 @@ export {
   type TimelineCause,
   timelineAt,
   writesBeyond,
-} from "./history.js";
+} from "./history.ts";
 export {
   endsInLeaderEntry,
   HISTORY_FILE,
   readStoredHistory,
   writeStoredHistory,
-} from "./history-file.js";
-export { NodeHistory } from "./node-history.js";
-export { HISTORY_RULES } from "./rules.js";
+} from "./history-file.ts";
+export { NodeHistory } from "./node-history.ts";
+export { HISTORY_RULES } from "./rules.ts";
 
 /** The admin action that returns the encoded history of a node's applied entries. */
 export const HISTORY_ACTION = "history identity";

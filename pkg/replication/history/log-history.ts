@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../base/index.js";
-import { decodeLevel, type Entry, type LogStore } from "../ports/index.js";
-import { type History, historyUpTo, TIMELINES_MAX, type Timeline } from "./history.js";
+import type { LogIndex } from "../../base/index.ts";
+import { decodeLevel, type Entry, type LogStore } from "../ports/index.ts";
+import { type History, historyUpTo, TIMELINES_MAX, type Timeline } from "./history.ts";
 
 export type LogShape = Pick<LogStore, "base" | "last" | "outline">;
 

@@ -4,11 +4,11 @@ import {
   type NodeId,
   type Position,
   type Term,
-} from "../../base/index.js";
-import type { Logger, Random } from "../../runtime/index.js";
-import type { HistoryConflict } from "../health-types.js";
-import type { FormatInfo } from "../ports/index.js";
-import type { BookmarkTimelines } from "./bookmarks.js";
+} from "../../base/index.ts";
+import type { Logger, Random } from "../../runtime/index.ts";
+import type { HistoryConflict } from "../health-types.ts";
+import type { FormatInfo } from "../ports/index.ts";
+import type { BookmarkTimelines } from "./bookmarks.ts";
 import {
   type History,
   historyUpTo,
@@ -16,7 +16,7 @@ import {
   type TimelineCause,
   timelineAt,
   type WriterCode,
-} from "./history.js";
+} from "./history.ts";
 import {
   HISTORY_FILE,
   type HistoryFile,
@@ -24,8 +24,8 @@ import {
   NO_HISTORY_FILE,
   readHistoryFile,
   writeHistoryFile,
-} from "./history-file.js";
-import { historyOfLog, type LogShape } from "./log-history.js";
+} from "./history-file.ts";
+import { historyOfLog, type LogShape } from "./log-history.ts";
 
 /** The format level from which every member keeps and compares histories. */
 export const HISTORY_LEVEL = 8;

@@ -5,8 +5,8 @@ import {
   type Relation,
   reusesPosition,
   timelineAt,
-} from "./history.js";
-import { supersededSide } from "./supersession.js";
+} from "./history.ts";
+import { supersededSide } from "./supersession.ts";
 
 /** The identity checks between two nodes, one function each, which mutation tests replace. */
 export const HISTORY_RULES = {

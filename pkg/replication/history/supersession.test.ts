@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { fenceOf, replacesFence } from "./fence.js";
-import type { History, Timeline } from "./history.js";
-import { supersededSide } from "./supersession.js";
+import { fenceOf, replacesFence } from "./fence.ts";
+import type { History, Timeline } from "./history.ts";
+import { supersededSide } from "./supersession.ts";
 
 /** Ten common entries, then ten for each event: `elect ID`, `restore ID` or `recover ID LOST…`. */
 function branch(...events: readonly string[]): History {

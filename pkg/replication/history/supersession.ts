@@ -1,8 +1,8 @@
 /** Decides from two histories whether a recovery in one has superseded the other. Pure. */
 
-import { beginsHistory, toLogIndex, toTerm } from "../../base/index.js";
-import type { HistoryConflict } from "../health-types.js";
-import { compareHistories, type History, type Timeline } from "./history.js";
+import { beginsHistory, toLogIndex, toTerm } from "../../base/index.ts";
+import type { HistoryConflict } from "../health-types.ts";
+import { compareHistories, type History, type Timeline } from "./history.ts";
 
 export type SupersededSide = HistoryConflict["superseded"];
 

@@ -1,4 +1,4 @@
-import type { LogLevel } from "../../runtime/index.js";
+import type { LogLevel } from "../../runtime/index.ts";
 
 /** How a protocol event is logged. */
 export interface EventText {

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../errors.js";
+import { ReplicationError } from "../errors.ts";
 
 /**
  * The admin action by which the client reports the `calls` whose deadline has passed. Before it

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import type { NodeId } from "../../base/index.js";
-import { PendingWrites } from "../client/pending-writes.js";
-import { Forwarder } from "../forwarding/forwarder.js";
-import type { Entry } from "../ports/index.js";
-import { LargeEntries } from "./large-entries.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import type { NodeId } from "../../base/index.ts";
+import { PendingWrites } from "../client/pending-writes.ts";
+import { Forwarder } from "../forwarding/forwarder.ts";
+import type { Entry } from "../ports/index.ts";
+import { LargeEntries } from "./large-entries.ts";
 
 const TIMEOUT_MS = 5_000;
 const STEP_MS = 250;

@@ -1,5 +1,5 @@
-import type { Clock } from "../../runtime/index.js";
-import type { Entry } from "../ports/index.js";
+import type { Clock } from "../../runtime/index.ts";
+import type { Entry } from "../ports/index.ts";
 
 /** No write waits longer than this beyond its timeout for the entries ahead of it. */
 export const GRACE_MS_MAX = 60_000;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { LatencyHistory } from "./latency-history.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { LatencyHistory } from "./latency-history.ts";
 
 const MINUTE_MS = 60_000;
 

@@ -1,4 +1,4 @@
-import type { Clock } from "../../runtime/index.js";
+import type { Clock } from "../../runtime/index.ts";
 
 /** Latencies of the writes and log syncs that completed within one minute. */
 export interface LatencyMinute {

@@ -1,6 +1,6 @@
-import { messageOf } from "../../base/message-of.js";
-import { ReplicationError } from "../errors.js";
-import { TransportError } from "../ports/index.js";
+import { messageOf } from "../../base/message-of.ts";
+import { ReplicationError } from "../errors.ts";
+import { TransportError } from "../ports/index.ts";
 
 const RETRY_AFTER_MS = 1_000;
 

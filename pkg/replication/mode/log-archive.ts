@@ -1,9 +1,9 @@
-import type { Position } from "../../base/index.js";
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { BackupHealth } from "../health-types.js";
-import type { LogHold } from "./log-retention.js";
-import type { WriteCondition } from "./write-queue.js";
+import type { Position } from "../../base/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { BackupHealth } from "../health-types.ts";
+import type { LogHold } from "./log-retention.ts";
+import type { WriteCondition } from "./write-queue.ts";
 
 /** What a node provides to its continuous backup, besides the log and the state machine. */
 export interface ArchiveHost {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { compactableIndex, type LogHold, type RetentionInput } from "./log-retention.js";
+import { compactableIndex, type LogHold, type RetentionInput } from "./log-retention.ts";
 
 const MIB = 2 ** 20;
 const member = (after: number, isResponsive: boolean): LogHold => {

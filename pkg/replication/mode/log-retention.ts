@@ -4,7 +4,7 @@
  * from a snapshot.
  */
 
-import type { LogIndex } from "../../base/index.js";
+import type { LogIndex } from "../../base/index.ts";
 
 /** A request to keep the entries after an index. */
 export type LogHold = { readonly after: number } & (

@@ -1,19 +1,19 @@
-import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
-import type { Core, CoreView, Input } from "../core/effects.js";
-import type { Acknowledgeable } from "../core/state.js";
-import { ReplicationError } from "../errors.js";
-import type { Divergence, Health } from "../health-types.js";
-import type { TimelineCause } from "../history/index.js";
-import type { ConflictEvent } from "../ports/conflict-events.js";
-import type { ContentCheck, Entry } from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
-import type { Mode as ModeName, ReadLevel, ReplicatorEvent } from "../replicator.js";
-import type { RequestName, RequestsWith } from "../requests.js";
-import type { EventTexts } from "./events.js";
-import type { LatencyMinute } from "./latency-history.js";
-import type { LogHold } from "./log-retention.js";
-import type { TicketBook, Write } from "./tickets.js";
-import type { WriteCondition, WriteQueue } from "./write-queue.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.ts";
+import type { Core, CoreView, Input } from "../core/effects.ts";
+import type { Acknowledgeable } from "../core/state.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Divergence, Health } from "../health-types.ts";
+import type { TimelineCause } from "../history/index.ts";
+import type { ConflictEvent } from "../ports/conflict-events.ts";
+import type { ContentCheck, Entry } from "../ports/index.ts";
+import type { HealthProblem } from "../problem.ts";
+import type { Mode as ModeName, ReadLevel, ReplicatorEvent } from "../replicator.ts";
+import type { RequestName, RequestsWith } from "../requests.ts";
+import type { EventTexts } from "./events.ts";
+import type { LatencyMinute } from "./latency-history.ts";
+import type { LogHold } from "./log-retention.ts";
+import type { TicketBook, Write } from "./tickets.ts";
+import type { WriteCondition, WriteQueue } from "./write-queue.ts";
 
 /**
  * Completes a read with the log position that must be applied before the read runs, or with an

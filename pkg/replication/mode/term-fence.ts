@@ -1,6 +1,6 @@
-import type { CoreView } from "../core/effects.js";
-import { ReplicationError } from "../errors.js";
-import type { Write } from "./tickets.js";
+import type { CoreView } from "../core/effects.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write } from "./tickets.ts";
 
 export function isFenced({ routing }: Pick<Write, "routing">): boolean {
   return routing?.term !== undefined;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { TicketBook } from "./tickets.js";
+import { TicketBook } from "./tickets.ts";
 
 it("DR-14 delivers each response to its ticket's callback once, in any order", () => {
   const book = new TicketBook();

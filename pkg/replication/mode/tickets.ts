@@ -1,11 +1,11 @@
-import type { JsonValue } from "../../base/index.js";
-import { SequenceMap } from "../../base/sequence-map.js";
-import type { Proposal } from "../core/effects.js";
-import type { PendingBatch } from "../core/state.js";
-import type { ReplicationError } from "../errors.js";
-import type { ApplyResult, Entry } from "../ports/index.js";
-import type { Durability } from "../replicator.js";
-import type { WriteRouting } from "../write-routing.js";
+import type { JsonValue } from "../../base/index.ts";
+import { SequenceMap } from "../../base/sequence-map.ts";
+import type { Proposal } from "../core/effects.ts";
+import type { PendingBatch } from "../core/state.ts";
+import type { ReplicationError } from "../errors.ts";
+import type { ApplyResult, Entry } from "../ports/index.ts";
+import type { Durability } from "../replicator.ts";
+import type { WriteRouting } from "../write-routing.ts";
 
 export interface Refusal {
   readonly refused: ReplicationError;

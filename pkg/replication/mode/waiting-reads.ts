@@ -1,6 +1,6 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { ReadLevel } from "../replicator.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { ReadLevel } from "../replicator.ts";
 
 /** A client's request to wait until this node is recent enough to serve a read (a read barrier). */
 export interface ReadRequest {

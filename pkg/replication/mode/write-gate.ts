@@ -1,9 +1,9 @@
 import type { MessagePort } from "node:worker_threads";
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Clock, Logger, Timers } from "../../runtime/index.js";
-import type { CoreView } from "../core/effects.js";
-import type { FormatInfo, LogStore } from "../ports/index.js";
-import type { Write } from "./tickets.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import type { Clock, Logger, Timers } from "../../runtime/index.ts";
+import type { CoreView } from "../core/effects.ts";
+import type { FormatInfo, LogStore } from "../ports/index.ts";
+import type { Write } from "./tickets.ts";
 
 export type GatedWrite = Pick<
   Write,

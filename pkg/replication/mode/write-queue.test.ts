@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { ReplicationError } from "../errors.js";
-import { ownershipOf } from "./log-archive.js";
-import { type WriteCondition, WriteQueue } from "./write-queue.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { ownershipOf } from "./log-archive.ts";
+import { type WriteCondition, WriteQueue } from "./write-queue.ts";
 
 function open(conditions: readonly WriteCondition[]) {
   const time = new VirtualTime();

@@ -1,6 +1,6 @@
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write } from "./tickets.js";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write } from "./tickets.ts";
 
 /** Something that a leader waits for before it logs a write. */
 export interface WriteCondition {

@@ -1,11 +1,11 @@
-import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { RegionHealth } from "../health-types.js";
-import type { AdminCommand, Handler } from "../mode/mode.js";
-import type { RegionInfo, Vector } from "../ports/index.js";
-import type { Leadership } from "./leadership.js";
-import type { RegionOperation, RegionSettings } from "./operations.js";
-import type { OperationOutcome, Propose } from "./region-proposals.js";
+import { type JsonValue, parseRegionId, type RegionId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { RegionHealth } from "../health-types.ts";
+import type { AdminCommand, Handler } from "../mode/mode.ts";
+import type { RegionInfo, Vector } from "../ports/index.ts";
+import type { Leadership } from "./leadership.ts";
+import type { RegionOperation, RegionSettings } from "./operations.ts";
+import type { OperationOutcome, Propose } from "./region-proposals.ts";
 
 export interface RegionAdminDeps {
   readonly settings: RegionSettings;

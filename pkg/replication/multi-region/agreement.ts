@@ -1,7 +1,7 @@
-import type { RegionId } from "../../base/index.js";
-import type { RegionInfo, Vector } from "../ports/index.js";
-import { allRegions } from "./mode-deps.js";
-import type { RegionAgreement } from "./wire/index.js";
+import type { RegionId } from "../../base/index.ts";
+import type { RegionInfo, Vector } from "../ports/index.ts";
+import { allRegions } from "./mode-deps.ts";
+import type { RegionAgreement } from "./wire/index.ts";
 
 export interface Disagreement {
   readonly reason: string;

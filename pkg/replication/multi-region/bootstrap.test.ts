@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { EU, US } from "../../../test/support/cores/multi-region.js";
-import { type LogIndex, toLogIndex } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import { RegionBootstrap } from "./bootstrap.js";
+import { EU, US } from "../../../test/support/cores/multi-region.ts";
+import { type LogIndex, toLogIndex } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { RegionBootstrap } from "./bootstrap.ts";
 
 test("MR-43 a settings proposal refused synchronously is retried at the next poll", () => {
   let asked = 0;

@@ -1,10 +1,10 @@
-import type { LogIndex } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { WriteCondition } from "../mode/write-queue.js";
-import type { RegionInfo } from "../ports/index.js";
-import type { RegionEvent } from "./notes.js";
-import type { RegionSettings } from "./operations.js";
-import type { Propose } from "./region-proposals.js";
+import type { LogIndex } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { WriteCondition } from "../mode/write-queue.ts";
+import type { RegionInfo } from "../ports/index.ts";
+import type { RegionEvent } from "./notes.ts";
+import type { RegionSettings } from "./operations.ts";
+import type { Propose } from "./region-proposals.ts";
 
 const STRATEGY_KEY = "cluster.conflict_strategy";
 const REGIONS_KEY = "cluster.remote_regions";

@@ -1,5 +1,5 @@
-import type { RegionId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
+import type { RegionId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 /** Interval at which a persisting alarm is logged again. */
 const REPEAT_MS = 60_000;

@@ -1,7 +1,7 @@
-import type { Clock } from "../../runtime/index.js";
-import type { ConflictEvent } from "../ports/conflict-events.js";
-import type { RegionInfo, RegionLog, RegionResults, Vector } from "../ports/index.js";
-import { includes } from "./core/index.js";
+import type { Clock } from "../../runtime/index.ts";
+import type { ConflictEvent } from "../ports/conflict-events.ts";
+import type { RegionInfo, RegionLog, RegionResults, Vector } from "../ports/index.ts";
+import { includes } from "./core/index.ts";
 
 export interface ConflictReporterDeps {
   readonly regions: Pick<RegionLog, "inspect">;

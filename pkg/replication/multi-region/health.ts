@@ -1,11 +1,11 @@
-import type { RegionId } from "../../base/index.js";
-import { regionProblems } from "../health/region-problems.js";
-import type { RegionHealth } from "../health-types.js";
-import { byCommand, type Diagnosis, diagnosisText, type HealthProblem } from "../problem.js";
-import type { RegionLag } from "./core/index.js";
-import { givenUpBy, type HistoryProblem } from "./history/describe.js";
-import type { RegionLinks } from "./links.js";
-import { REFUSAL_TEXTS } from "./refusals.js";
+import type { RegionId } from "../../base/index.ts";
+import { regionProblems } from "../health/region-problems.ts";
+import type { RegionHealth } from "../health-types.ts";
+import { byCommand, type Diagnosis, diagnosisText, type HealthProblem } from "../problem.ts";
+import type { RegionLag } from "./core/index.ts";
+import { givenUpBy, type HistoryProblem } from "./history/describe.ts";
+import type { RegionLinks } from "./links.ts";
+import { REFUSAL_TEXTS } from "./refusals.ts";
 
 export interface RegionHealthInput {
   readonly self: RegionId;

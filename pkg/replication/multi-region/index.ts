@@ -10,5 +10,5 @@
  * that region's streamer, which appends it to the local Raft log as a `receive` command.
  */
 
-export { type MultiRegionSettings, openMultiRegion } from "./open-multi-region.js";
-export type { RegionOperation } from "./operations.js";
+export { type MultiRegionSettings, openMultiRegion } from "./open-multi-region.ts";
+export type { RegionOperation } from "./operations.ts";

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import type { LogIndex } from "../../base/index.js";
-import type { RegionInfo } from "../ports/index.js";
-import { RegionInfoPoller } from "./info-poller.js";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import type { LogIndex } from "../../base/index.ts";
+import type { RegionInfo } from "../ports/index.ts";
+import { RegionInfoPoller } from "./info-poller.ts";
 
 function open(pauseMs = 0) {
   const time = new VirtualTime();

@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import type { RegionInfo, RegionLog } from "../ports/index.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { RegionInfo, RegionLog } from "../ports/index.ts";
 
 export interface RegionInfoPollerDeps {
   readonly log: Pick<RegionLog, "facts">;

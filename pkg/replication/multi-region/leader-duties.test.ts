@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { US } from "../../../test/support/cores/multi-region.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { ClockAlarms } from "./clock-alarms.js";
-import type { RegionOperation } from "./operations.js";
-import type { OperationOutcome } from "./region-proposals.js";
-import { TombstoneGc } from "./tombstone-gc.js";
+import { US } from "../../../test/support/cores/multi-region.ts";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { ClockAlarms } from "./clock-alarms.ts";
+import type { RegionOperation } from "./operations.ts";
+import type { OperationOutcome } from "./region-proposals.ts";
+import { TombstoneGc } from "./tombstone-gc.ts";
 
 const HOUR = 3_600_000;
 

@@ -1,33 +1,33 @@
-import type { LogIndex, RegionId } from "../../base/index.js";
-import { problem } from "../catalogue.js";
-import { ReplicationError } from "../errors.js";
-import type { RegionMetrics } from "../health/region-metrics.js";
-import type { RegionInfo } from "../ports/index.js";
-import { diagnosisText, type HealthProblem } from "../problem.js";
-import type { RegionRejoinResult } from "../region-results.js";
-import type { SetAside } from "../set-aside/index.js";
-import { WriteAdmission } from "./history/admission.js";
-import { readDelta } from "./history/delta.js";
+import type { LogIndex, RegionId } from "../../base/index.ts";
+import { problem } from "../catalogue.ts";
+import { ReplicationError } from "../errors.ts";
+import type { RegionMetrics } from "../health/region-metrics.ts";
+import type { RegionInfo } from "../ports/index.ts";
+import { diagnosisText, type HealthProblem } from "../problem.ts";
+import type { RegionRejoinResult } from "../region-results.ts";
+import type { SetAside } from "../set-aside/index.ts";
+import { WriteAdmission } from "./history/admission.ts";
+import { readDelta } from "./history/delta.ts";
 import {
   type HistoryProblem,
   historyRefusal,
   ownHistoryProblem,
   problemWith,
-} from "./history/describe.js";
-import { type Contact, RegionGate } from "./history/gate.js";
-import { StateMerge } from "./history/merge.js";
-import { Readmission } from "./history/readmit.js";
-import { Recovery } from "./history/recovery.js";
-import { rejoin } from "./history/rejoin.js";
-import { conditionOf, peersOf } from "./history/report.js";
-import { Retention } from "./history/retention.js";
-import { SecondLeaders } from "./history/second-leaders.js";
-import type { RegionLinks } from "./links.js";
-import type { RegionEvent } from "./notes.js";
-import { RegionAccess, type RegionAccessDeps } from "./region-access.js";
-import type { RegionStreamer } from "./region-streamer.js";
-import { RegionVerifier } from "./verify/verifier.js";
-import type { PeerQuery } from "./wire/index.js";
+} from "./history/describe.ts";
+import { type Contact, RegionGate } from "./history/gate.ts";
+import { StateMerge } from "./history/merge.ts";
+import { Readmission } from "./history/readmit.ts";
+import { Recovery } from "./history/recovery.ts";
+import { rejoin } from "./history/rejoin.ts";
+import { conditionOf, peersOf } from "./history/report.ts";
+import { Retention } from "./history/retention.ts";
+import { SecondLeaders } from "./history/second-leaders.ts";
+import type { RegionLinks } from "./links.ts";
+import type { RegionEvent } from "./notes.ts";
+import { RegionAccess, type RegionAccessDeps } from "./region-access.ts";
+import type { RegionStreamer } from "./region-streamer.ts";
+import { RegionVerifier } from "./verify/verifier.ts";
+import type { PeerQuery } from "./wire/index.ts";
 
 export interface LeadershipDeps extends RegionAccessDeps {
   /** Whether the Raft lease rules out another leader in this region. */

@@ -1,10 +1,10 @@
 import { expect, test } from "vitest";
-import { AP, EU, US } from "../../../test/support/cores/multi-region.js";
-import { settle, VirtualTime } from "../../../test/support/index.js";
-import type { FormatInfo, PeerConnection, PeerMessage } from "../ports/index.js";
-import { RegionLinks } from "./links.js";
-import { RegionFormats } from "./region-formats.js";
-import { toResponseFrame } from "./wire/index.js";
+import { AP, EU, US } from "../../../test/support/cores/multi-region.ts";
+import { settle, VirtualTime } from "../../../test/support/index.ts";
+import type { FormatInfo, PeerConnection, PeerMessage } from "../ports/index.ts";
+import { RegionLinks } from "./links.ts";
+import { RegionFormats } from "./region-formats.ts";
+import { toResponseFrame } from "./wire/index.ts";
 
 const MESSAGE = { from: EU, contains: new Map(), runs: [] };
 const TAKEN = toResponseFrame({ kind: "accepted", have: new Map(), learned: true });

@@ -1,11 +1,11 @@
-import type { RegionId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import { delay } from "../../runtime/index.js";
-import type { FormatInfo, PeerConnection, Transport } from "../ports/index.js";
-import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.js";
-import { handshakeRefusal, REFUSAL_TEXTS, RefusedError } from "./refusals.js";
-import type { RegionFormats } from "./region-formats.js";
+import type { RegionId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import { delay } from "../../runtime/index.ts";
+import type { FormatInfo, PeerConnection, Transport } from "../ports/index.ts";
+import type { ChangesMessage, ChangesResponse, Vector } from "./core/index.ts";
+import { handshakeRefusal, REFUSAL_TEXTS, RefusedError } from "./refusals.ts";
+import type { RegionFormats } from "./region-formats.ts";
 import {
   type MessageMetadata,
   type PeerQuery,
@@ -14,7 +14,7 @@ import {
   readResponseFormat,
   readResponseFrame,
   toChangesFrame,
-} from "./wire/index.js";
+} from "./wire/index.ts";
 
 export interface RegionLinksDeps {
   readonly transport: Pick<Transport, "connect">;

@@ -1,5 +1,5 @@
-import { ReplicationError } from "../errors.js";
-import type { AdminRouter } from "../peers/admin-router.js";
+import { ReplicationError } from "../errors.ts";
+import type { AdminRouter } from "../peers/admin-router.ts";
 
 /**
  * Checks that all other members of this region's Raft cluster respond and run in `multi_region`

@@ -1,11 +1,11 @@
-import type { RegionId } from "../../base/index.js";
-import type { Logger, Metrics, Random } from "../../runtime/index.js";
-import type { RegionLog } from "../ports/index.js";
-import type { SetAside } from "../set-aside/index.js";
-import type { FormatLevelCache } from "../upgrade/index.js";
-import type { RegionCore } from "./core/index.js";
-import type { RegionLinksDeps } from "./links.js";
-import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
+import type { RegionId } from "../../base/index.ts";
+import type { Logger, Metrics, Random } from "../../runtime/index.ts";
+import type { RegionLog } from "../ports/index.ts";
+import type { SetAside } from "../set-aside/index.ts";
+import type { FormatLevelCache } from "../upgrade/index.ts";
+import type { RegionCore } from "./core/index.ts";
+import type { RegionLinksDeps } from "./links.ts";
+import type { EncodeRegionOperation, RegionSettings } from "./operations.ts";
 
 export interface MultiRegionDeps extends Omit<RegionLinksDeps, "metadata" | "formats"> {
   readonly settings: RegionSettings;

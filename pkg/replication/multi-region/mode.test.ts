@@ -6,10 +6,10 @@ import {
   put,
   RegionsLab,
   US,
-} from "../../../test/simulation/support/regions-lab.js";
-import { prometheusMetrics } from "../../runtime/node/index.js";
-import { ReplicationError } from "../errors.js";
-import { checkMemberModes } from "./members-mode.js";
+} from "../../../test/simulation/support/regions-lab.ts";
+import { prometheusMetrics } from "../../runtime/node/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { checkMemberModes } from "./members-mode.ts";
 
 let lab: RegionsLab | undefined;
 afterEach(async () => {

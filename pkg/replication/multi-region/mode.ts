@@ -1,12 +1,12 @@
-import type { LogIndex, NodeId, RegionId } from "../../base/index.js";
-import { problemIf } from "../catalogue.js";
-import { ReplicationError } from "../errors.js";
-import { RegionMetrics } from "../health/region-metrics.js";
-import { HISTORY_LEVEL } from "../history/node-history.js";
-import type { Handlers, ModeHealth, SettleRead } from "../mode/mode.js";
-import type { Write } from "../mode/tickets.js";
-import type { WriteCondition } from "../mode/write-queue.js";
-import { TickClock } from "../peers/tick-clock.js";
+import type { LogIndex, NodeId, RegionId } from "../../base/index.ts";
+import { problemIf } from "../catalogue.ts";
+import { ReplicationError } from "../errors.ts";
+import { RegionMetrics } from "../health/region-metrics.ts";
+import { HISTORY_LEVEL } from "../history/node-history.ts";
+import type { Handlers, ModeHealth, SettleRead } from "../mode/mode.ts";
+import type { Write } from "../mode/tickets.ts";
+import type { WriteCondition } from "../mode/write-queue.ts";
+import { TickClock } from "../peers/tick-clock.ts";
 import {
   type ContentCheck,
   FIRST_FORMAT,
@@ -14,37 +14,37 @@ import {
   MessageType,
   type PeerMessage,
   type RegionInfo,
-} from "../ports/index.js";
-import type { HealthProblem } from "../problem.js";
-import { RaftMode, type RaftModeDeps } from "../raft/index.js";
-import { RAFT_EVENTS } from "../raft/notes.js";
-import type { ReadLevel } from "../replicator.js";
-import type { RequestsOf } from "../requests.js";
-import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/index.js";
-import { RegionAdminCommands } from "./admin-commands.js";
-import { RegionBootstrap } from "./bootstrap.js";
-import { ClockAlarms } from "./clock-alarms.js";
-import { ConflictReporter } from "./conflict-reporter.js";
-import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.js";
-import { type RegionsHealth, regionsHealth } from "./health.js";
-import { historyRefusal, ownHistoryProblem, problemWith } from "./history/describe.js";
-import { conditionOf } from "./history/report.js";
-import { RegionInfoPoller } from "./info-poller.js";
-import { Leadership } from "./leadership.js";
-import { RegionLinks } from "./links.js";
-import { checkMemberModes } from "./members-mode.js";
-import { allRegions, type MultiRegionDeps } from "./mode-deps.js";
-import { REGION_EVENTS, type RegionEvent } from "./notes.js";
-import { Promotions } from "./promotions.js";
-import { ReceivePacer } from "./receive-pacer.js";
-import { hasChanges, RegionFormats } from "./region-formats.js";
-import { type Propose, regionProposer } from "./region-proposals.js";
-import { RegionStreamer } from "./region-streamer.js";
-import { RegionWaits } from "./region-waits.js";
-import { RequestHandler } from "./request-handler.js";
-import { toProposed } from "./to-proposed.js";
-import { TombstoneGc } from "./tombstone-gc.js";
-import type { MessageMetadata } from "./wire/index.js";
+} from "../ports/index.ts";
+import type { HealthProblem } from "../problem.ts";
+import { RaftMode, type RaftModeDeps } from "../raft/index.ts";
+import { RAFT_EVENTS } from "../raft/notes.ts";
+import type { ReadLevel } from "../replicator.ts";
+import type { RequestsOf } from "../requests.ts";
+import { type Founding, type LinkedClusters, reportedFormat } from "../upgrade/index.ts";
+import { RegionAdminCommands } from "./admin-commands.ts";
+import { RegionBootstrap } from "./bootstrap.ts";
+import { ClockAlarms } from "./clock-alarms.ts";
+import { ConflictReporter } from "./conflict-reporter.ts";
+import { includes, type Proposed, type RegionProposal, type Vector } from "./core/index.ts";
+import { type RegionsHealth, regionsHealth } from "./health.ts";
+import { historyRefusal, ownHistoryProblem, problemWith } from "./history/describe.ts";
+import { conditionOf } from "./history/report.ts";
+import { RegionInfoPoller } from "./info-poller.ts";
+import { Leadership } from "./leadership.ts";
+import { RegionLinks } from "./links.ts";
+import { checkMemberModes } from "./members-mode.ts";
+import { allRegions, type MultiRegionDeps } from "./mode-deps.ts";
+import { REGION_EVENTS, type RegionEvent } from "./notes.ts";
+import { Promotions } from "./promotions.ts";
+import { ReceivePacer } from "./receive-pacer.ts";
+import { hasChanges, RegionFormats } from "./region-formats.ts";
+import { type Propose, regionProposer } from "./region-proposals.ts";
+import { RegionStreamer } from "./region-streamer.ts";
+import { RegionWaits } from "./region-waits.ts";
+import { RequestHandler } from "./request-handler.ts";
+import { toProposed } from "./to-proposed.ts";
+import { TombstoneGc } from "./tombstone-gc.ts";
+import type { MessageMetadata } from "./wire/index.ts";
 
 /** Interval of background maintenance. */
 const MAINTENANCE_MS = 1_000;

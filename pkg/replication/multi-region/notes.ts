@@ -1,5 +1,5 @@
-import { type EventTexts, error, info, recorded, warn } from "../mode/events.js";
-import type { RegionNote } from "./core/index.js";
+import { type EventTexts, error, info, recorded, warn } from "../mode/events.ts";
+import type { RegionNote } from "./core/index.ts";
 
 export type RegionEvent =
   | RegionNote

@@ -1,14 +1,14 @@
-import type { RegionId } from "../../base/index.js";
-import { noMetrics } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { VERIFY_INTERVAL_MS } from "../peers/peer-deps.js";
-import type { Transport } from "../ports/index.js";
-import { type OpenRaftDeps, recoverRaft } from "../raft/index.js";
-import { createRegionCore, type RegionCoreOptions } from "./core/index.js";
-import { REGION_STREAM_LIMITS } from "./limits.js";
-import { MultiRegionMode } from "./mode.js";
-import type { EncodeRegionOperation, RegionSettings } from "./operations.js";
-import { REGION_WIRE_LIMITS } from "./wire/index.js";
+import type { RegionId } from "../../base/index.ts";
+import { noMetrics } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { VERIFY_INTERVAL_MS } from "../peers/peer-deps.ts";
+import type { Transport } from "../ports/index.ts";
+import { type OpenRaftDeps, recoverRaft } from "../raft/index.ts";
+import { createRegionCore, type RegionCoreOptions } from "./core/index.ts";
+import { REGION_STREAM_LIMITS } from "./limits.ts";
+import { MultiRegionMode } from "./mode.ts";
+import type { EncodeRegionOperation, RegionSettings } from "./operations.ts";
+import { REGION_WIRE_LIMITS } from "./wire/index.ts";
 
 /** The operator's multi-region configuration. Times are in milliseconds. */
 export interface MultiRegionSettings {

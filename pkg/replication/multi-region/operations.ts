@@ -1,6 +1,6 @@
-import type { RegionId } from "../../base/index.js";
-import type { HistoryOperation, MergeOperation } from "../ports/index.js";
-import type { RegionProposal, Vector } from "./core/index.js";
+import type { RegionId } from "../../base/index.ts";
+import type { HistoryOperation, MergeOperation } from "../ports/index.ts";
+import type { RegionProposal, Vector } from "./core/index.ts";
 
 /**
  * The multi-region settings, as stored in a region's Raft log. All nodes and regions must be

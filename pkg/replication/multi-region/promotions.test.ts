@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { RegionId } from "../../base/index.js";
-import type { RegionInfo } from "../ports/index.js";
-import { Promotions } from "./promotions.js";
+import type { RegionId } from "../../base/index.ts";
+import type { RegionInfo } from "../ports/index.ts";
+import { Promotions } from "./promotions.ts";
 
 it("MR-50 a new promotion is reported once, and one from before startup is not", () => {
   const changed: string[] = [];

@@ -1,6 +1,6 @@
-import type { RegionId } from "../../base/index.js";
-import type { Promotion, RegionInfo } from "../ports/index.js";
-import type { Propose } from "./region-proposals.js";
+import type { RegionId } from "../../base/index.ts";
+import type { Promotion, RegionInfo } from "../ports/index.ts";
+import type { Propose } from "./region-proposals.ts";
 
 export interface PromotionsDeps {
   info(): RegionInfo | undefined;

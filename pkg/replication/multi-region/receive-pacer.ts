@@ -1,8 +1,8 @@
-import type { RegionId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import type { Proposed, RegionProposal } from "./core/index.js";
-import { REGION_STREAM_LIMITS as LIMITS } from "./limits.js";
-import type { RegionOperation } from "./operations.js";
+import type { RegionId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { Proposed, RegionProposal } from "./core/index.ts";
+import { REGION_STREAM_LIMITS as LIMITS } from "./limits.ts";
+import type { RegionOperation } from "./operations.ts";
 
 type Receive = Extract<RegionProposal, { readonly op: "receive" }>;
 type Done = (outcome: Proposed) => void;

@@ -1,4 +1,4 @@
-import { TransportError } from "../ports/index.js";
+import { TransportError } from "../ports/index.ts";
 
 /** The other region runs and refuses this one, so giving it up is no remedy. */
 export class RefusedError extends Error {}

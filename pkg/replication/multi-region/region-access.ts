@@ -1,15 +1,15 @@
-import type { JsonValue, RegionId } from "../../base/index.js";
-import { type Clock, delay, type Random, type Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.js";
-import { diagnosisText } from "../problem.js";
-import { givenUpBy } from "./history/describe.js";
-import type { HistoryReport } from "./history/report.js";
-import { GivenUpError, type RegionLinks } from "./links.js";
-import type { RegionOperation } from "./operations.js";
-import type { OperationOutcome, Propose } from "./region-proposals.js";
-import { readSummaries } from "./verify/summaries.js";
-import type { PeerQuery } from "./wire/index.js";
+import type { JsonValue, RegionId } from "../../base/index.ts";
+import { type Clock, delay, type Random, type Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { RegionInfo, RegionLog, RegionQuery, RegionResults } from "../ports/index.ts";
+import { diagnosisText } from "../problem.ts";
+import { givenUpBy } from "./history/describe.ts";
+import type { HistoryReport } from "./history/report.ts";
+import { GivenUpError, type RegionLinks } from "./links.ts";
+import type { RegionOperation } from "./operations.ts";
+import type { OperationOutcome, Propose } from "./region-proposals.ts";
+import { readSummaries } from "./verify/summaries.ts";
+import type { PeerQuery } from "./wire/index.ts";
 
 export interface RegionAccessDeps {
   readonly self: RegionId;

@@ -1,5 +1,5 @@
-import type { RegionId } from "../../base/index.js";
-import { FIRST_FORMAT, type FormatInfo, type RegionInfo, type Vector } from "../ports/index.js";
+import type { RegionId } from "../../base/index.ts";
+import { FIRST_FORMAT, type FormatInfo, type RegionInfo, type Vector } from "../ports/index.ts";
 
 /**
  * MR-54: tracks the format level that each other region last reported. A region at a lower level

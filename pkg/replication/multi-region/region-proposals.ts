@@ -1,9 +1,9 @@
-import type { JsonValue, RequestId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
-import { PayloadPacker, toTimestamp } from "../payload.js";
-import type { EncodeRegionOperation, RegionOperation } from "./operations.js";
+import type { JsonValue, RequestId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
+import { PayloadPacker, toTimestamp } from "../payload.ts";
+import type { EncodeRegionOperation, RegionOperation } from "./operations.ts";
 
 export interface RegionProposalsDeps {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
-import type { RegionId, RequestId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { RegionLog } from "../ports/index.js";
+import type { RegionId, RequestId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { RegionLog } from "../ports/index.ts";
 import type {
   ChangesMessage,
   ChangesResponse,
@@ -12,7 +12,7 @@ import type {
   RegionNote,
   RegionProposal,
   RegionState,
-} from "./core/index.js";
+} from "./core/index.ts";
 
 export interface RegionStreamerDeps {
   readonly core: RegionCore;

@@ -1,7 +1,7 @@
-import type { LogIndex, RegionId, RequestId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Applied, Write, WriteResult } from "../mode/tickets.js";
+import type { LogIndex, RegionId, RequestId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Applied, Write, WriteResult } from "../mode/tickets.ts";
 
 export interface RegionWaitsDeps {
   readonly clock: Clock;

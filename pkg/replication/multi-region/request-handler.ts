@@ -1,23 +1,23 @@
-import type { RegionId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
+import type { RegionId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
 import type {
   FormatInfo,
   PeerMessage,
   PeerPayload,
   Promotion,
   RegionInfo,
-} from "../ports/index.js";
-import { type Disagreement, findDisagreement } from "./agreement.js";
-import type { ChangesMessage, ChangesResponse } from "./core/index.js";
-import type { Leadership } from "./leadership.js";
-import type { RegionReply } from "./links.js";
+} from "../ports/index.ts";
+import { type Disagreement, findDisagreement } from "./agreement.ts";
+import type { ChangesMessage, ChangesResponse } from "./core/index.ts";
+import type { Leadership } from "./leadership.ts";
+import type { RegionReply } from "./links.ts";
 import {
   type MessageMetadata,
   type RegionAgreement,
   readChangesFrame,
   readMetadata,
   toResponseFrame,
-} from "./wire/index.js";
+} from "./wire/index.ts";
 
 export interface RequestHandlerDeps {
   info(): RegionInfo | undefined;

@@ -1,5 +1,5 @@
-import type { JsonValue, RegionId } from "../../base/index.js";
-import type { Proposed } from "./core/index.js";
+import type { JsonValue, RegionId } from "../../base/index.ts";
+import type { Proposed } from "./core/index.ts";
 
 type Outcome = { readonly ok: true; readonly value: JsonValue } | { readonly ok: false };
 

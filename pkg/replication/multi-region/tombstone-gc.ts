@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import type { OperationOutcome, Propose } from "./region-proposals.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { OperationOutcome, Propose } from "./region-proposals.ts";
 
 export interface TombstoneGcDeps {
   readonly clock: Clock;

@@ -1,7 +1,7 @@
 /** The options that reads and writes take for every kind of state. */
 
-import { parseRequestId } from "../../base/index.js";
-import { fromAnyBookmark } from "../bookmark.js";
+import { parseRequestId } from "../../base/index.ts";
+import { fromAnyBookmark } from "../bookmark.ts";
 import {
   type ApplyOptions,
   DURABILITIES,
@@ -9,9 +9,9 @@ import {
   type ReadOptions,
   type StateReadOptions,
   type WriteOptions,
-} from "../replicator.js";
-import { OptionChecker, type OptionRules } from "./checker.js";
-import { COUNT, INTERNAL, MILLISECONDS, oneOf, withMethods } from "./rules.js";
+} from "../replicator.ts";
+import { OptionChecker, type OptionRules } from "./checker.ts";
+import { COUNT, INTERNAL, MILLISECONDS, oneOf, withMethods } from "./rules.ts";
 
 const WAIT_RULES: OptionRules<ApplyOptions> = {
   timeoutMs: MILLISECONDS,

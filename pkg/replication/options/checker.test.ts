@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { type Logger, silentLogger } from "../../runtime/index.js";
-import { TRANSFER_OPTIONS } from "../client/cluster-replicator.js";
-import { READ_OPTIONS, WRITE_OPTIONS } from "./call-options.js";
-import { withRequestId } from "./request-id.js";
+import { type Logger, silentLogger } from "../../runtime/index.ts";
+import { TRANSFER_OPTIONS } from "../client/cluster-replicator.ts";
+import { READ_OPTIONS, WRITE_OPTIONS } from "./call-options.ts";
+import { withRequestId } from "./request-id.ts";
 
 const CHECKERS = { read: READ_OPTIONS, write: WRITE_OPTIONS, transfer: TRANSFER_OPTIONS };
 

@@ -3,9 +3,9 @@
  * effect. Any other is rejected by name.
  */
 
-import { isMisspelling } from "../../base/nearest.js";
-import type { Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+import { isMisspelling } from "../../base/nearest.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 export interface OptionRule {
   /** Completes the sentence "NAME must be". */

@@ -1,8 +1,8 @@
-import type { Logger } from "../../runtime/index.js";
-import type { Command } from "../command.js";
-import { ReplicationError } from "../errors.js";
-import { WRITE_RULES } from "./call-options.js";
-import { OptionChecker } from "./checker.js";
+import type { Logger } from "../../runtime/index.ts";
+import type { Command } from "../command.ts";
+import { ReplicationError } from "../errors.ts";
+import { WRITE_RULES } from "./call-options.ts";
+import { OptionChecker } from "./checker.ts";
 
 const ID_FIELD = new OptionChecker<Pick<Command, "requestId">>({
   requestId: WRITE_RULES.requestId,

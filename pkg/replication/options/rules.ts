@@ -1,7 +1,7 @@
 /** The types of option values. */
 
-import { isSafeCount } from "../../base/index.js";
-import type { OptionRule } from "./checker.js";
+import { isSafeCount } from "../../base/index.ts";
+import type { OptionRule } from "./checker.ts";
 
 /** An option that the callee checks itself. */
 export const ANY: OptionRule = { expected: "any value", parse: (value) => value };

@@ -1,8 +1,8 @@
 /** A few numbers that are overwritten in place without a sync: a CRC32, then little-endian doubles. */
 
 import { crc32 } from "node:zlib";
-import { readFile } from "../../runtime/files.js";
-import type { File, FileSystem } from "../../runtime/index.js";
+import { readFile } from "../../runtime/files.ts";
+import type { File, FileSystem } from "../../runtime/index.ts";
 
 export function openOrCreate(fileSystem: FileSystem, path: string): File {
   return fileSystem.open(path, fileSystem.exists(path) ? "write" : "create");

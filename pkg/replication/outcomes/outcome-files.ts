@@ -1,6 +1,6 @@
-import type { File, FileSystem } from "../../runtime/index.js";
-import type { Entry } from "../ports/index.js";
-import { openOrCreate, readMark, writeMark } from "./mark-file.js";
+import type { File, FileSystem } from "../../runtime/index.ts";
+import type { Entry } from "../ports/index.ts";
+import { openOrCreate, readMark, writeMark } from "./mark-file.ts";
 
 /** In the replication directory. */
 export const OUTCOMES_DIRECTORY = "outcomes";

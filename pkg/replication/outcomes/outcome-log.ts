@@ -1,15 +1,15 @@
 import { crc32 } from "node:zlib";
-import { sh } from "../../base/shell.js";
-import type { File, FileSystem, Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { ApplyResult, Entry } from "../ports/index.js";
+import { sh } from "../../base/shell.ts";
+import type { File, FileSystem, Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { ApplyResult, Entry } from "../ports/index.ts";
 import {
   type AcknowledgedEntry,
   isAccepted,
   OutcomeFiles,
   type OutcomeKey,
   type OutcomeSegment,
-} from "./outcome-files.js";
+} from "./outcome-files.ts";
 
 /** Records kept before the durable position while they are unverified: 12 MiB. */
 const UNVERIFIED_ENTRIES_MAX = 2 ** 20;

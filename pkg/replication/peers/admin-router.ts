@@ -1,17 +1,17 @@
-import type { NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Clock } from "../../runtime/index.js";
-import { callAdminCommand, callLeaderCommand, sendCommand } from "../admin/admin-rpc.js";
-import { Dispatcher, type DispatcherDeps } from "../admin/dispatcher.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult, AdminTimeout } from "../mode/mode.js";
-import { HANDOVER_WAIT_MS } from "../mode/write-gate.js";
-import type { PeerMessage } from "../ports/index.js";
-import { REQUESTS } from "../requests.js";
-import { FORMAT_QUERY, type MemberResponse } from "../upgrade/upgrade.js";
-import { VERIFY_LIMITS } from "../verification/index.js";
-import { LeaderCommands } from "./leader-commands.js";
-import type { PeerTiming } from "./peer-deps.js";
+import type { NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { callAdminCommand, callLeaderCommand, sendCommand } from "../admin/admin-rpc.ts";
+import { Dispatcher, type DispatcherDeps } from "../admin/dispatcher.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult, AdminTimeout } from "../mode/mode.ts";
+import { HANDOVER_WAIT_MS } from "../mode/write-gate.ts";
+import type { PeerMessage } from "../ports/index.ts";
+import { REQUESTS } from "../requests.ts";
+import { FORMAT_QUERY, type MemberResponse } from "../upgrade/upgrade.ts";
+import { VERIFY_LIMITS } from "../verification/index.ts";
+import { LeaderCommands } from "./leader-commands.ts";
+import type { PeerTiming } from "./peer-deps.ts";
 
 export interface AdminRouterDeps extends DispatcherDeps {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
-import { isPromiseLike } from "../../base/index.js";
-import type { StateMachine } from "../ports/index.js";
-import { CommitTimes, type ReplicaPosition } from "../progress/index.js";
+import { isPromiseLike } from "../../base/index.ts";
+import type { StateMachine } from "../ports/index.ts";
+import { CommitTimes, type ReplicaPosition } from "../progress/index.ts";
 
 /** A follower that gathers batches has shorter delays in normal operation. They count as 0. */
 const DELAY_MS_MIN = 200;

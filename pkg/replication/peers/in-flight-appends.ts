@@ -1,5 +1,5 @@
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
-import type { Entry } from "../ports/index.js";
+import type { LogIndex, NodeId, Term } from "../../base/index.ts";
+import type { Entry } from "../ports/index.ts";
 
 /**
  * Maximum unacknowledged payload per peer, in bytes. It is twice the replication protocol's flow

@@ -1,9 +1,9 @@
-import type { NodeId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { Backoff } from "../forwarding/backoff.js";
-import type { AdminCommand, AdminResult, AdminTimeout, SettleAdminCommand } from "../mode/mode.js";
-import { REQUESTS } from "../requests.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { Backoff } from "../forwarding/backoff.ts";
+import type { AdminCommand, AdminResult, AdminTimeout, SettleAdminCommand } from "../mode/mode.ts";
+import { REQUESTS } from "../requests.ts";
 
 export interface LeaderCommandsDeps {
   readonly clock: Clock;

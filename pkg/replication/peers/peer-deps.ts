@@ -1,13 +1,13 @@
-import type { NodeId } from "../../base/index.js";
-import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../runtime/index.js";
-import type { Rehearsal } from "../health/rehearsals.js";
-import type { LogStore, StateMachine, Transport } from "../ports/index.js";
-import type { SalvageRules } from "../salvage/salvage-rules.js";
-import type { SetAside } from "../set-aside/index.js";
-import type { FormatLevelCache } from "../upgrade/index.js";
-import type { EvidenceDeps } from "../verification/evidence.js";
-import type { AbortView } from "../verification/replica.js";
-import type { SettingValues } from "./shared-settings.js";
+import type { NodeId } from "../../base/index.ts";
+import type { FileSystem, Metrics, Random, RuntimeDeps } from "../../runtime/index.ts";
+import type { Rehearsal } from "../health/rehearsals.ts";
+import type { LogStore, StateMachine, Transport } from "../ports/index.ts";
+import type { SalvageRules } from "../salvage/salvage-rules.ts";
+import type { SetAside } from "../set-aside/index.ts";
+import type { FormatLevelCache } from "../upgrade/index.ts";
+import type { EvidenceDeps } from "../verification/evidence.ts";
+import type { AbortView } from "../verification/replica.ts";
+import type { SettingValues } from "./shared-settings.ts";
 
 export const VERIFY_INTERVAL_MS = 30_000;
 

@@ -1,20 +1,20 @@
 import { join } from "node:path";
-import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
-import { type Cancel, delay, noMetrics } from "../../runtime/index.js";
-import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "../admin/admin-rpc.js";
-import { callMembers, type MemberCall } from "../admin/member-requests.js";
-import { problemIf } from "../catalogue.js";
-import type { LogState } from "../core/state.js";
-import type { Candidate } from "../core/takeover.js";
-import { GRANT_MS } from "../driver/read-lease.js";
-import { ReplicationError } from "../errors.js";
-import { FailoverLog } from "../failover-log.js";
-import type { Router, RouterDeps } from "../forwarding/index.js";
-import { handshakeRehearsal } from "../health/handshake-rehearsal.js";
-import { isReplicating, toWireCause } from "../health/member-readiness.js";
-import { type Rehearsal, Rehearsals } from "../health/rehearsals.js";
-import type { Divergence } from "../health-types.js";
-import type { LogHold } from "../mode/log-retention.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.ts";
+import { type Cancel, delay, noMetrics } from "../../runtime/index.ts";
+import { callAdminCommand, callLeaderCommand, handleAdminCommand } from "../admin/admin-rpc.ts";
+import { callMembers, type MemberCall } from "../admin/member-requests.ts";
+import { problemIf } from "../catalogue.ts";
+import type { LogState } from "../core/state.ts";
+import type { Candidate } from "../core/takeover.ts";
+import { GRANT_MS } from "../driver/read-lease.ts";
+import { ReplicationError } from "../errors.ts";
+import { FailoverLog } from "../failover-log.ts";
+import type { Router, RouterDeps } from "../forwarding/index.ts";
+import { handshakeRehearsal } from "../health/handshake-rehearsal.ts";
+import { isReplicating, toWireCause } from "../health/member-readiness.ts";
+import { type Rehearsal, Rehearsals } from "../health/rehearsals.ts";
+import type { Divergence } from "../health-types.ts";
+import type { LogHold } from "../mode/log-retention.ts";
 import {
   type AbortHost,
   type AdminCommand,
@@ -25,20 +25,20 @@ import {
   type ModeHealth,
   type ModeHost,
   type SettleRead,
-} from "../mode/mode.js";
-import type { CoreRequest, Refusal, Write } from "../mode/tickets.js";
+} from "../mode/mode.ts";
+import type { CoreRequest, Refusal, Write } from "../mode/tickets.ts";
 import {
   type ContentCheck,
   type Entry,
   MessageType,
   type PeerConnection,
   type PeerMessage,
-} from "../ports/index.js";
-import { CatchUp, type ReplicaPosition } from "../progress/index.js";
-import type { ReadLevel } from "../replicator.js";
-import { SalvageCommands } from "../salvage/salvage-commands.js";
-import { SALVAGE_DIRECTORY, SalvageFiles } from "../salvage/salvage-files.js";
-import type { SnapshotTransfers, SnapshotTransfersHost } from "../snapshot/index.js";
+} from "../ports/index.ts";
+import { CatchUp, type ReplicaPosition } from "../progress/index.ts";
+import type { ReadLevel } from "../replicator.ts";
+import { SalvageCommands } from "../salvage/salvage-commands.ts";
+import { SALVAGE_DIRECTORY, SalvageFiles } from "../salvage/salvage-files.ts";
+import type { SnapshotTransfers, SnapshotTransfersHost } from "../snapshot/index.ts";
 import {
   FORMAT_QUERY,
   type Founding,
@@ -47,17 +47,17 @@ import {
   type LinkedClusters,
   reportedFormat,
   Upgrade,
-} from "../upgrade/index.js";
-import { Verification, type VerificationHost } from "../verification/index.js";
-import { AdminRouter } from "./admin-router.js";
-import { ApplyDelay, LOST_DELAY_MS } from "./apply-delay.js";
-import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.js";
-import type { PromiseFile } from "./promise-file.js";
-import { reportHandlers } from "./reports.js";
-import { SharedSettings } from "./shared-settings.js";
-import { SlowLeader } from "./slow-leader.js";
-import { StalenessBound } from "./staleness-bound.js";
-import { TickClock } from "./tick-clock.js";
+} from "../upgrade/index.ts";
+import { Verification, type VerificationHost } from "../verification/index.ts";
+import { AdminRouter } from "./admin-router.ts";
+import { ApplyDelay, LOST_DELAY_MS } from "./apply-delay.ts";
+import { type PeerDeps, type PeerTiming, VERIFY_INTERVAL_MS } from "./peer-deps.ts";
+import type { PromiseFile } from "./promise-file.ts";
+import { reportHandlers } from "./reports.ts";
+import { SharedSettings } from "./shared-settings.ts";
+import { SlowLeader } from "./slow-leader.ts";
+import { StalenessBound } from "./staleness-bound.ts";
+import { TickClock } from "./tick-clock.ts";
 
 /** Interval of periodic housekeeping, such as expiring peer requests, in milliseconds. */
 const SLOW_TICK_MS = 100;

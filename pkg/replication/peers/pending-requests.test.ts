@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { NodeId } from "../../base/index.js";
-import { EMPTY_ACK, PendingPeerRequests } from "./pending-requests.js";
+import type { NodeId } from "../../base/index.ts";
+import { EMPTY_ACK, PendingPeerRequests } from "./pending-requests.ts";
 
 const n1 = "n1" as NodeId;
 const message = (type: number) => ({ type, payload: null });

@@ -1,7 +1,7 @@
-import type { NodeId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerMessage } from "../ports/index.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { MessageType, type PeerMessage } from "../ports/index.ts";
 
 /** Maximum number of pending requests per peer and kind. One more evicts the oldest. */
 const PENDING_REQUESTS_MAX = 4_096;

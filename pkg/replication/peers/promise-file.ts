@@ -1,7 +1,7 @@
-import { isSafeCount } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { PeerDeps } from "./peer-deps.js";
+import { isSafeCount } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { PeerDeps } from "./peer-deps.ts";
 
 const FILE = "promise.json";
 const BYTES_MAX = 1024;

@@ -1,18 +1,18 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 import {
   FILE_PROBLEMS_TOPIC,
   type NodeDiagnostics,
   toClusterDiagnostics,
-} from "../driver/diagnostics.js";
-import { ReplicationError } from "../errors.js";
-import type { FailoverLog } from "../failover-log.js";
-import type { Rehearsals } from "../health/rehearsals.js";
-import { withProblems } from "../health/verdict.js";
-import type { Handler, ModeHost } from "../mode/mode.js";
-import type { HealthProblem } from "../problem.js";
-import type { Verification } from "../verification/index.js";
-import type { AdminRouter } from "./admin-router.js";
-import type { PeerDeps, PeerTiming } from "./peer-deps.js";
+} from "../driver/diagnostics.ts";
+import { ReplicationError } from "../errors.ts";
+import type { FailoverLog } from "../failover-log.ts";
+import type { Rehearsals } from "../health/rehearsals.ts";
+import { withProblems } from "../health/verdict.ts";
+import type { Handler, ModeHost } from "../mode/mode.ts";
+import type { HealthProblem } from "../problem.ts";
+import type { Verification } from "../verification/index.ts";
+import type { AdminRouter } from "./admin-router.ts";
+import type { PeerDeps, PeerTiming } from "./peer-deps.ts";
 
 interface ReportsDeps extends Pick<PeerDeps, "nodeId" | "clock" | "timers"> {
   readonly timing: PeerTiming;

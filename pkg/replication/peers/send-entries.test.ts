@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
-import { toWalBatch, type WalBatch } from "../ha-standby/messages.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import { IN_FLIGHT_BYTES_MAX, InFlightAppends } from "./in-flight-appends.js";
-import { sendEntries } from "./send-entries.js";
+import type { LogIndex, NodeId, Term } from "../../base/index.ts";
+import { toWalBatch, type WalBatch } from "../ha-standby/messages.ts";
+import type { Entry, LogStore } from "../ports/index.ts";
+import { IN_FLIGHT_BYTES_MAX, InFlightAppends } from "./in-flight-appends.ts";
+import { sendEntries } from "./send-entries.ts";
 
 const MIB = 1024 * 1024;
 const to = "b" as NodeId;

@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import type { EntriesSent, SendEntries } from "../core/sending.js";
-import type { Entry, LogStore } from "../ports/index.js";
-import { type InFlightAppends, payloadBytes } from "./in-flight-appends.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import type { EntriesSent, SendEntries } from "../core/sending.ts";
+import type { Entry, LogStore } from "../ports/index.ts";
+import { type InFlightAppends, payloadBytes } from "./in-flight-appends.ts";
 
 export interface EntriesReceiver<Message> {
   readonly inFlight: InFlightAppends;

@@ -1,9 +1,9 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { problem } from "../catalogue.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult } from "../mode/mode.js";
-import type { HealthProblem } from "../problem.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { problem } from "../catalogue.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult } from "../mode/mode.ts";
+import type { HealthProblem } from "../problem.ts";
 
 const RETRY_MS = 1_000;
 

@@ -1,7 +1,7 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import type { Clock, Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminResult } from "../mode/mode.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import type { Clock, Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminResult } from "../mode/mode.ts";
 
 const SAMPLES = 9;
 /** A median sync below this is never worth a change of leader. */

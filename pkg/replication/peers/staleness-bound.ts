@@ -1,8 +1,8 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { StaleDataError } from "../driver/node-reads.js";
-import { ReplicationError } from "../errors.js";
-import type { SettleRead } from "../mode/mode.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { StaleDataError } from "../driver/node-reads.ts";
+import { ReplicationError } from "../errors.ts";
+import type { SettleRead } from "../mode/mode.ts";
 
 export interface StalenessBoundDeps {
   readonly clock: Clock;

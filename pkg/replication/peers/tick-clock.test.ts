@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { TickClock } from "./tick-clock.js";
+import { TickClock } from "./tick-clock.ts";
 
 function atZero() {
   const time = { nowMs: 0 };

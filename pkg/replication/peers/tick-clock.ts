@@ -1,4 +1,4 @@
-import type { Clock } from "../../runtime/index.js";
+import type { Clock } from "../../runtime/index.ts";
 
 export interface TickClockDeps {
   readonly clock: Clock;

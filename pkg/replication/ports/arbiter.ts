@@ -1,4 +1,4 @@
-import type { NodeId, Term } from "../../base/index.js";
+import type { NodeId, Term } from "../../base/index.ts";
 
 /** The arbiter's lease record for one cluster. */
 export interface LeaseRecord {
@@ -127,12 +127,10 @@ export type ArbiterErrorCode = (typeof ARBITER_ERROR_CODES)[number];
  * - `NONE`: no arbiter is configured.
  */
 export class ArbiterError extends Error {
+  readonly code: ArbiterErrorCode;
   override readonly name = "ArbiterError";
-  constructor(
-    readonly code: ArbiterErrorCode,
-    message: string,
-    options?: ErrorOptions,
-  ) {
+  constructor(code: ArbiterErrorCode, message: string, options?: ErrorOptions) {
     super(message, options);
+    this.code = code;
   }
 }

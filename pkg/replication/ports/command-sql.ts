@@ -1,4 +1,4 @@
-import type { Entry } from "./entry.js";
+import type { Entry } from "./entry.ts";
 
 /** A logged command as SQL, for an operator to review. */
 export interface CommandSql {

@@ -1,4 +1,4 @@
-import type { Awaitable, JsonValue, Position } from "../../base/index.js";
+import type { Awaitable, JsonValue, Position } from "../../base/index.ts";
 
 /**
  * Record-level access to a state machine, for comparing replicas and repairing a divergent one. A

@@ -1,6 +1,6 @@
 /** DR-30: every task that writes a large file obtains its disk space here first. */
 
-import { StateMachineError } from "./state-machine.js";
+import { StateMachineError } from "./state-machine.ts";
 
 const MIB = 1024 * 1024;
 

@@ -1,4 +1,4 @@
-import type { LogIndex, Term } from "../../base/index.js";
+import type { LogIndex, Term } from "../../base/index.ts";
 
 /**
  * The kind of a log entry:

@@ -1,12 +1,12 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { ComparableContent } from "./content.js";
-import type { RegionLog } from "./regions.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { ComparableContent } from "./content.ts";
+import type { RegionLog } from "./regions.ts";
 import {
   OPTIONAL_METHODS,
   type SnapshotReader,
   type StateMachine,
   type StateMachineMethod,
-} from "./state-machine.js";
+} from "./state-machine.ts";
 
 /** Every method of `StateMachine`, including the optional ones. */
 export type StateMachineMethods = Required<Pick<StateMachine, StateMachineMethod>>;

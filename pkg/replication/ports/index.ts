@@ -14,7 +14,7 @@ export {
   type LeaseResponse,
   type ReleaseRequest,
   type RenewRequest,
-} from "./arbiter.js";
+} from "./arbiter.ts";
 export {
   type ComparableContent,
   type ContentCheck,
@@ -28,8 +28,8 @@ export {
   isValidContent,
   nameOfKey,
   type ShardSample,
-} from "./content.js";
-export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.js";
+} from "./content.ts";
+export { describeRange, type Entry, type EntryKind, NAMED_KINDS } from "./entry.ts";
 export {
   type ApplicationRules,
   decodeLevel,
@@ -42,12 +42,12 @@ export {
   RAISE_VERSION_ACTION,
   toFormat,
   VERSIONS_LEVEL,
-} from "./format-level.js";
-export { ForwardingStateMachine } from "./forwarding-state-machine.js";
-export { LogError } from "./log-error.js";
-export type { HardState, LogOutline, LogStore } from "./log-store.js";
-export { MessageType } from "./message-type.js";
-export { summaryPage, sumOfHashes } from "./region-digests.js";
+} from "./format-level.ts";
+export { ForwardingStateMachine } from "./forwarding-state-machine.ts";
+export { LogError } from "./log-error.ts";
+export type { HardState, LogOutline, LogStore } from "./log-store.ts";
+export { MessageType } from "./message-type.ts";
+export { summaryPage, sumOfHashes } from "./region-digests.ts";
 export {
   type CopiedState,
   type EntityText,
@@ -64,8 +64,8 @@ export {
   streamOf,
   toStreams,
   type VectorPairs,
-} from "./region-history.js";
-export type { MergeOperation, MergePage } from "./region-merge.js";
+} from "./region-history.ts";
+export type { MergeOperation, MergePage } from "./region-merge.ts";
 export {
   type EntityDetail,
   type EntitySummary,
@@ -74,7 +74,7 @@ export {
   type RegionQuery,
   type RegionResult,
   type RegionResults,
-} from "./region-queries.js";
+} from "./region-queries.ts";
 export type {
   ChangeLimits,
   Promotion,
@@ -82,14 +82,14 @@ export type {
   RegionLog,
   RetainedChanges,
   Vector,
-} from "./regions.js";
+} from "./regions.ts";
 export {
   type ApplyResult,
   type Digest,
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "./state-machine.js";
+} from "./state-machine.ts";
 export type {
   CallOptions,
   KindConflict,
@@ -100,11 +100,11 @@ export type {
   PeerPayload,
   RequestHandler,
   Transport,
-} from "./transport.js";
+} from "./transport.ts";
 export {
   isConnectionRefused,
   kindConflictOf,
   TransportError,
   WRONG_KIND_HINT,
-} from "./transport-error.js";
-export type { VersionGuard, VersionGuards } from "./version-guards.js";
+} from "./transport-error.ts";
+export type { VersionGuard, VersionGuards } from "./version-guards.ts";

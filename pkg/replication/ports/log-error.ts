@@ -26,13 +26,17 @@ export interface LogErrorDetails {
  * - `COMPACTED`: the requested entries were removed by compaction.
  */
 export class LogError extends Error {
+  readonly code: LogErrorCode;
+  readonly details: LogErrorDetails;
   override readonly name = "LogError";
   constructor(
-    readonly code: LogErrorCode,
+    code: LogErrorCode,
     message: string,
-    readonly details: LogErrorDetails = {},
+    details: LogErrorDetails = {},
     options?: ErrorOptions,
   ) {
     super(message, options);
+    this.code = code;
+    this.details = details;
   }
 }

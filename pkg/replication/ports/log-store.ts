@@ -1,5 +1,5 @@
-import type { LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { Entry } from "./entry.js";
+import type { LogIndex, NodeId, Position, Term } from "../../base/index.ts";
+import type { Entry } from "./entry.ts";
 
 /**
  * The state that a node must persist. In mode `ha_standby`, `epoch` increases with each new

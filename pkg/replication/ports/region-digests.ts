@@ -1,4 +1,4 @@
-import type { EntitySummary, RegionResults } from "./region-queries.js";
+import type { EntitySummary, RegionResults } from "./region-queries.ts";
 
 export function sumOfHashes(hashes: readonly number[]): number {
   return hashes.reduce((sum, hash) => (sum + hash) % 2 ** 48, 0);

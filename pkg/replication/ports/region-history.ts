@@ -1,5 +1,5 @@
-import { isSafeCount, parseRegionId, type RegionId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
+import { isSafeCount, parseRegionId, type RegionId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
 
 /** The JSON form of a version vector. */
 export type VectorPairs = readonly (readonly [origin: RegionId, seq: number])[];

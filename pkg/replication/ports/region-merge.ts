@@ -1,4 +1,4 @@
-import type { CopiedState, EntityText, VectorPairs } from "./region-history.js";
+import type { CopiedState, EntityText, VectorPairs } from "./region-history.ts";
 
 export interface MergePage {
   readonly entities: readonly EntityText[];

@@ -1,7 +1,7 @@
-import type { RegionId } from "../../base/index.js";
-import type { ConflictChange } from "./conflict-events.js";
-import type { ContentRecord } from "./content.js";
-import type { CopiedState, EntityText, VectorPairs } from "./region-history.js";
+import type { RegionId } from "../../base/index.ts";
+import type { ConflictChange } from "./conflict-events.ts";
+import type { ContentRecord } from "./content.ts";
+import type { CopiedState, EntityText, VectorPairs } from "./region-history.ts";
 
 /** The entity keys above `after`, up to and including `upTo`. */
 export interface KeyRange {

@@ -1,6 +1,6 @@
-import type { Awaitable, RegionId } from "../../base/index.js";
-import type { RegionHistory } from "./region-history.js";
-import type { RegionQuery, RegionResult } from "./region-queries.js";
+import type { Awaitable, RegionId } from "../../base/index.ts";
+import type { RegionHistory } from "./region-history.ts";
+import type { RegionQuery, RegionResult } from "./region-queries.ts";
 
 /** A version vector: the number of contiguous changes from each region. An absent region is 0. */
 export type Vector = ReadonlyMap<RegionId, number>;

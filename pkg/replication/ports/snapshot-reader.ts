@@ -1,4 +1,4 @@
-import type { Position } from "../../base/index.js";
+import type { Position } from "../../base/index.ts";
 
 /** A consistent snapshot at `position` as a byte stream. The caller must close it. */
 export interface SnapshotReader {

@@ -1,6 +1,6 @@
-import type { Awaitable } from "../../base/index.js";
-import type { ComparableContent } from "./content.js";
-import type { SnapshotReader } from "./snapshot-reader.js";
+import type { Awaitable } from "../../base/index.ts";
+import type { ComparableContent } from "./content.ts";
+import type { SnapshotReader } from "./snapshot-reader.ts";
 
 /** The stored state of a stopped node. Every `StateMachine` has these members. */
 export interface OfflineState {

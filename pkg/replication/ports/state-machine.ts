@@ -1,12 +1,12 @@
-import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.js";
-import type { Method, Result } from "../../base/methods.js";
-import type { ApplicationError, ErrorCode } from "../errors.js";
-import type { ComparableContent } from "./content.js";
-import type { Entry } from "./entry.js";
-import type { FormatInfo } from "./format-level.js";
-import type { RegionLog } from "./regions.js";
-import type { SnapshotReader } from "./snapshot-reader.js";
-import type { StateKindDescriptor } from "./state-kind.js";
+import type { Awaitable, JsonValue, LogIndex, Position } from "../../base/index.ts";
+import type { Method, Result } from "../../base/methods.ts";
+import type { ApplicationError, ErrorCode } from "../errors.ts";
+import type { ComparableContent } from "./content.ts";
+import type { Entry } from "./entry.ts";
+import type { FormatInfo } from "./format-level.ts";
+import type { RegionLog } from "./regions.ts";
+import type { SnapshotReader } from "./snapshot-reader.ts";
+import type { StateKindDescriptor } from "./state-kind.ts";
 
 /** The result of one command. A rejection is also a result, and is identical on every node. */
 export type ApplyResult = {
@@ -205,13 +205,15 @@ export const OPTIONAL_METHODS: {
 };
 
 export class StateMachineError extends Error {
+  /** `STORAGE_DAMAGED` means that stored data is corrupt. */
+  readonly code: "STORAGE_FULL" | "STORAGE_FAILED" | "STORAGE_DAMAGED" | "SNAPSHOT_INVALID";
   override readonly name = "StateMachineError";
   constructor(
-    /** `STORAGE_DAMAGED` means that stored data is corrupt. */
-    readonly code: "STORAGE_FULL" | "STORAGE_FAILED" | "STORAGE_DAMAGED" | "SNAPSHOT_INVALID",
+    code: "STORAGE_FULL" | "STORAGE_FAILED" | "STORAGE_DAMAGED" | "SNAPSHOT_INVALID",
     message: string,
     options?: ErrorOptions,
   ) {
     super(message, options);
+    this.code = code;
   }
 }

@@ -36,14 +36,18 @@ const NEVER_SENT: ReadonlySet<TransportErrorCode> = new Set(["BACKPRESSURE", "RE
  * - `REMOTE`: the peer responded with an error.
  */
 export class TransportError extends Error {
+  readonly code: TransportErrorCode;
+  readonly details: TransportErrorDetails;
   override readonly name = "TransportError";
   constructor(
-    readonly code: TransportErrorCode,
+    code: TransportErrorCode,
     message: string,
-    readonly details: TransportErrorDetails = {},
+    details: TransportErrorDetails = {},
     options?: ErrorOptions,
   ) {
     super(message, options);
+    this.code = code;
+    this.details = details;
   }
 
   /** True if the peer has not received the request and never will. */

@@ -1,4 +1,4 @@
-import type { NodeId } from "../../base/index.js";
+import type { NodeId } from "../../base/index.ts";
 
 /**
  * JSON extended with bytes. The `command` of an AppendEntries or WALBatch entry is pre-encoded

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 
 /**
  * An optimistic concurrency precondition of a command. `version` is the log index of an earlier

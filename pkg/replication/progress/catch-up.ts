@@ -1,4 +1,4 @@
-import type { LogIndex, Term } from "../../base/index.js";
+import type { LogIndex, Term } from "../../base/index.ts";
 
 /** A follower that lags and applies nothing for this long is stalled, in milliseconds. */
 const STALL_MS = 5_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { LogIndex } from "../../base/index.js";
-import { CommitTimes } from "./commit-times.js";
+import type { LogIndex } from "../../base/index.ts";
+import { CommitTimes } from "./commit-times.ts";
 
 const at = (index: number) => index as LogIndex;
 

@@ -6,9 +6,9 @@
  * acknowledges or rejects it. A follower's match index is always below its next index.
  */
 
-export { CatchUp, type ReplicaPosition } from "./catch-up.js";
-export { CommitTimes } from "./commit-times.js";
-export { lagBytes } from "./lag-bytes.js";
+export { CatchUp, type ReplicaPosition } from "./catch-up.ts";
+export { CommitTimes } from "./commit-times.ts";
+export { lagBytes } from "./lag-bytes.ts";
 export {
   appended,
   compacted,
@@ -19,7 +19,7 @@ export {
   type TermRun,
   termAt,
   truncated,
-} from "./log-terms.js";
+} from "./log-terms.ts";
 export {
   assertProgress,
   createProgress,
@@ -35,4 +35,4 @@ export {
   toProbe,
   toSnapshot,
   type WindowLimits,
-} from "./progress.js";
+} from "./progress.ts";

@@ -1,5 +1,5 @@
-import type { LogIndex } from "../../base/index.js";
-import type { LogStore } from "../ports/index.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { LogStore } from "../ports/index.ts";
 
 /**
  * Estimates a replica's lag in bytes from the mean entry size of the log.

@@ -1,4 +1,4 @@
-import { invariant, type LogIndex, type Position, type Term } from "../../base/index.js";
+import { invariant, type LogIndex, type Position, type Term } from "../../base/index.ts";
 
 /** A run of consecutive entries with the same term, from `first` to the start of the next run. */
 export interface TermRun {

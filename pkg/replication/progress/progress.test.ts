@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { LogIndex } from "../../base/index.js";
+import type { LogIndex } from "../../base/index.ts";
 import {
   assertProgress,
   createProgress,
@@ -14,7 +14,7 @@ import {
   type Progress,
   toProbe,
   toSnapshot,
-} from "./progress.js";
+} from "./progress.ts";
 
 const at = (index: number) => index as LogIndex;
 const limits = { inflightMessagesMax: 2, inflightBytesMax: 100 };

@@ -1,4 +1,4 @@
-import { invariant, type LogIndex } from "../../base/index.js";
+import { invariant, type LogIndex } from "../../base/index.ts";
 
 /** An unacknowledged append: its last index, its size and its send time. */
 export interface Inflight {

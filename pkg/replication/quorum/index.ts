@@ -3,4 +3,4 @@
  * configuration intersect.
  */
 
-export { countVotes, type Electorate, hasQuorum, quorumReached } from "./quorum.js";
+export { countVotes, type Electorate, hasQuorum, quorumReached } from "./quorum.ts";

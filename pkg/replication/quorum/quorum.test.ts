@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { countVotes, hasQuorum, majority, quorumReached } from "./quorum.js";
+import { countVotes, hasQuorum, majority, quorumReached } from "./quorum.ts";
 
 const values = fc.array(fc.nat(20), { minLength: 1, maxLength: 9 });
 const members = fc.uniqueArray(fc.nat(9), { minLength: 1, maxLength: 7 });

@@ -1,12 +1,12 @@
-import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, AdminResult, Handler, SettleAdminCommand } from "../mode/mode.js";
-import type { CoreRequest, Refusal } from "../mode/tickets.js";
-import type { MemberChange, RaftEffect, RaftInput, RegionChange } from "./core/effects.js";
-import { isRemote, type Membership } from "./core/membership.js";
-import { type MemberSettings, toPlacement } from "./membership/placement.js";
+import { type JsonValue, type NodeId, parseNodeId } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, AdminResult, Handler, SettleAdminCommand } from "../mode/mode.ts";
+import type { CoreRequest, Refusal } from "../mode/tickets.ts";
+import type { MemberChange, RaftEffect, RaftInput, RegionChange } from "./core/effects.ts";
+import { isRemote, type Membership } from "./core/membership.ts";
+import { type MemberSettings, toPlacement } from "./membership/placement.ts";
 
 export interface RaftAdminCommandsDeps {
   /** Submits a request, such as a membership change, to the Raft core. */

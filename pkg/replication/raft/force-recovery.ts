@@ -1,9 +1,9 @@
-import { type LogIndex, type Position, type Term, termOfNewHistory } from "../../base/index.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { HISTORY_RULES, type History, type NodeHistory } from "../history/index.js";
-import { lastRecoveryOf } from "../history/supersession.js";
-import type { LogStore } from "../ports/index.js";
+import { type LogIndex, type Position, type Term, termOfNewHistory } from "../../base/index.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { HISTORY_RULES, type History, type NodeHistory } from "../history/index.ts";
+import { lastRecoveryOf } from "../history/supersession.ts";
+import type { LogStore } from "../ports/index.ts";
 import {
   allMembers,
   type ConfigEntry,
@@ -13,8 +13,8 @@ import {
   type Member,
   type Membership,
   placementOf,
-} from "./core/membership.js";
-import { MembersFile } from "./membership/members-file.js";
+} from "./core/membership.ts";
+import { MembersFile } from "./membership/members-file.ts";
 
 /** The log state of a stopped node, from which a forced recovery would continue. */
 export interface RecoveryInfo {

@@ -13,22 +13,22 @@
  * durable on a quorum, and is acknowledged after it is applied.
  */
 
-export type { LogTerms } from "../progress/index.js";
-export type { MemberChange, RaftEffect, RaftInput } from "./core/effects.js";
+export type { LogTerms } from "../progress/index.ts";
+export type { MemberChange, RaftEffect, RaftInput } from "./core/effects.ts";
 export {
   type ConfigEntry,
   decodeMembership,
   encodeMembership,
   type Member,
   type Membership,
-} from "./core/membership.js";
-export type { RaftOptions } from "./core/options.js";
-export { RULES, type Rules } from "./core/rules.js";
-export type { RaftState } from "./core/state.js";
-export { createRaftCore, type RaftCore } from "./core/step.js";
-export { forceSingleVoter } from "./force-recovery.js";
-export { MembersFile } from "./membership/members-file.js";
-export type { RaftMessage } from "./messages.js";
-export { RaftMode } from "./mode.js";
-export type { OpenRaftDeps, RaftModeDeps, RaftSettings } from "./mode-deps.js";
-export { openRaft, recoverRaft } from "./open-raft.js";
+} from "./core/membership.ts";
+export type { RaftOptions } from "./core/options.ts";
+export { RULES, type Rules } from "./core/rules.ts";
+export type { RaftState } from "./core/state.ts";
+export { createRaftCore, type RaftCore } from "./core/step.ts";
+export { forceSingleVoter } from "./force-recovery.ts";
+export { MembersFile } from "./membership/members-file.ts";
+export type { RaftMessage } from "./messages.ts";
+export { RaftMode } from "./mode.ts";
+export type { OpenRaftDeps, RaftModeDeps, RaftSettings } from "./mode-deps.ts";
+export { openRaft, recoverRaft } from "./open-raft.ts";

@@ -1,10 +1,10 @@
 /** Copies the end of a running survivor's log to the stopped node on which a recovery runs. */
 
-import type { JsonValue, LogIndex, Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand } from "../mode/mode.js";
-import { type Entry, type LogStore, NAMED_KINDS } from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
+import type { JsonValue, LogIndex, Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand } from "../mode/mode.ts";
+import { type Entry, type LogStore, NAMED_KINDS } from "../ports/index.ts";
+import { PayloadFields } from "../wire/index.ts";
 
 const PAGE_ENTRIES = 4_096;
 /** A larger entry is sent alone. */

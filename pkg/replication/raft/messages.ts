@@ -1,6 +1,6 @@
-import type { LogIndex, Term } from "../../base/index.js";
-import type { SendEntries } from "../core/sending.js";
-import type { Entry } from "../ports/index.js";
+import type { LogIndex, Term } from "../../base/index.ts";
+import type { SendEntries } from "../core/sending.ts";
+import type { Entry } from "../ports/index.ts";
 
 /**
  * The messages between Raft nodes, as plain data; the sender's id is passed separately. Any message

@@ -1,12 +1,12 @@
-import type { NodeId } from "../../base/index.js";
-import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.js";
-import type { PromiseFile } from "../peers/promise-file.js";
-import type { ConfigEntry } from "./core/membership.js";
-import type { RaftCore } from "./core/step.js";
-import type { DiscoverySettings } from "./membership/discovery.js";
-import type { MembersFile } from "./membership/members-file.js";
-import type { KeysOf } from "./requests/blocked-keys.js";
-import type { WireSender } from "./wire/index.js";
+import type { NodeId } from "../../base/index.ts";
+import type { PeerDeps, PeerSettings, PeerTiming } from "../peers/peer-deps.ts";
+import type { PromiseFile } from "../peers/promise-file.ts";
+import type { ConfigEntry } from "./core/membership.ts";
+import type { RaftCore } from "./core/step.ts";
+import type { DiscoverySettings } from "./membership/discovery.ts";
+import type { MembersFile } from "./membership/members-file.ts";
+import type { KeysOf } from "./requests/blocked-keys.ts";
+import type { WireSender } from "./wire/index.ts";
 
 /** Operator settings. Times are in milliseconds. */
 export interface RaftSettings extends PeerSettings {

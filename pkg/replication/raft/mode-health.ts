@@ -1,18 +1,18 @@
-import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import { problem, problemIf } from "../catalogue.js";
-import { diskProblems } from "../core/disk-conditions.js";
-import { withReadiness } from "../health/member-readiness.js";
-import type { PeerHealth } from "../health-types.js";
-import type { ModeHealth } from "../mode/mode.js";
-import { byCommand, type HealthProblem, type Remedy } from "../problem.js";
-import type { ReplicaPosition } from "../progress/index.js";
-import type { ReplicatorEvent } from "../replicator.js";
-import { findVoter, type Membership, memberIds } from "./core/membership.js";
-import type { RaftState } from "./core/state.js";
-import { isBootstrapLog } from "./core/turn.js";
-import { NOT_ADDED, type RaftView, REMOVED } from "./core/view.js";
-import type { RaftTiming } from "./mode-deps.js";
+import { formatList, type LogIndex, type NodeId, type Term } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import { problem, problemIf } from "../catalogue.ts";
+import { diskProblems } from "../core/disk-conditions.ts";
+import { withReadiness } from "../health/member-readiness.ts";
+import type { PeerHealth } from "../health-types.ts";
+import type { ModeHealth } from "../mode/mode.ts";
+import { byCommand, type HealthProblem, type Remedy } from "../problem.ts";
+import type { ReplicaPosition } from "../progress/index.ts";
+import type { ReplicatorEvent } from "../replicator.ts";
+import { findVoter, type Membership, memberIds } from "./core/membership.ts";
+import type { RaftState } from "./core/state.ts";
+import { isBootstrapLog } from "./core/turn.ts";
+import { NOT_ADDED, type RaftView, REMOVED } from "./core/view.ts";
+import type { RaftTiming } from "./mode-deps.ts";
 
 export interface ModeHealthDeps {
   readonly state: RaftState;

@@ -1,39 +1,39 @@
-import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.js";
-import type { Effect } from "../core/effects.js";
-import type { Acknowledgeable } from "../core/state.js";
-import type { ReplicationError } from "../errors.js";
-import { Router } from "../forwarding/index.js";
-import type { EventTexts } from "../mode/events.js";
-import type { AdminCommand, Handlers, ModeHealth } from "../mode/mode.js";
-import type { WriteCondition } from "../mode/write-queue.js";
-import { PeerMode } from "../peers/peer-mode.js";
-import { sendEntries } from "../peers/send-entries.js";
-import type { PeerConnection } from "../ports/index.js";
-import { CommitTimes, lagBytes } from "../progress/index.js";
-import type { RequestsOf } from "../requests.js";
-import { RaftAdminCommands, toId } from "./admin-commands.js";
-import type { RaftEffect, RaftInput } from "./core/effects.js";
-import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.js";
-import type { RaftState } from "./core/state.js";
-import type { RaftCore } from "./core/step.js";
-import { isChanging } from "./core/view.js";
-import { serveEntries } from "./log-copy.js";
-import { AddressAnnouncer } from "./membership/address-announcer.js";
-import { encodeBootstrapReport } from "./membership/bootstrap-report.js";
-import { MembershipCheckpoint } from "./membership/checkpoint.js";
-import { Discovery } from "./membership/discovery.js";
-import { DiskRenewal } from "./membership/disk-renewal.js";
-import { LearnerSetting } from "./membership/learner-setting.js";
-import { whyOnlyMember } from "./membership/lone-founder.js";
+import type { JsonValue, LogIndex, NodeId, Position } from "../../base/index.ts";
+import type { Effect } from "../core/effects.ts";
+import type { Acknowledgeable } from "../core/state.ts";
+import type { ReplicationError } from "../errors.ts";
+import { Router } from "../forwarding/index.ts";
+import type { EventTexts } from "../mode/events.ts";
+import type { AdminCommand, Handlers, ModeHealth } from "../mode/mode.ts";
+import type { WriteCondition } from "../mode/write-queue.ts";
+import { PeerMode } from "../peers/peer-mode.ts";
+import { sendEntries } from "../peers/send-entries.ts";
+import type { PeerConnection } from "../ports/index.ts";
+import { CommitTimes, lagBytes } from "../progress/index.ts";
+import type { RequestsOf } from "../requests.ts";
+import { RaftAdminCommands, toId } from "./admin-commands.ts";
+import type { RaftEffect, RaftInput } from "./core/effects.ts";
+import { type ConfigEntry, isJoint, type Membership, memberIds } from "./core/membership.ts";
+import type { RaftState } from "./core/state.ts";
+import type { RaftCore } from "./core/step.ts";
+import { isChanging } from "./core/view.ts";
+import { serveEntries } from "./log-copy.ts";
+import { AddressAnnouncer } from "./membership/address-announcer.ts";
+import { encodeBootstrapReport } from "./membership/bootstrap-report.ts";
+import { MembershipCheckpoint } from "./membership/checkpoint.ts";
+import { Discovery } from "./membership/discovery.ts";
+import { DiskRenewal } from "./membership/disk-renewal.ts";
+import { LearnerSetting } from "./membership/learner-setting.ts";
+import { whyOnlyMember } from "./membership/lone-founder.ts";
 import {
   encodeMemberSettings,
   type MemberSettings,
   PlacementAnnouncer,
   requestMemberSettings,
-} from "./membership/placement.js";
-import { probeKind } from "./membership/probe-kind.js";
-import { type HeartbeatResponse, type RaftMessage, toAppend } from "./messages.js";
-import type { RaftModeDeps } from "./mode-deps.js";
+} from "./membership/placement.ts";
+import { probeKind } from "./membership/probe-kind.ts";
+import { type HeartbeatResponse, type RaftMessage, toAppend } from "./messages.ts";
+import type { RaftModeDeps } from "./mode-deps.ts";
 import {
   type ModeHealthDeps,
   membersEvent,
@@ -41,15 +41,15 @@ import {
   replicaPosition,
   silentMs,
   whyNoElection,
-} from "./mode-health.js";
-import { RAFT_EVENTS } from "./notes.js";
-import { RaftPeers } from "./peers.js";
-import { recoveredInput } from "./recovered.js";
-import type { KeysOf } from "./requests/blocked-keys.js";
-import { BlockedWrites } from "./requests/blocked-writes.js";
-import { noLeader } from "./requests/no-leader.js";
-import { ReadIndexes } from "./requests/read-index.js";
-import { RaftSnapshots } from "./snapshots.js";
+} from "./mode-health.ts";
+import { RAFT_EVENTS } from "./notes.ts";
+import { RaftPeers } from "./peers.ts";
+import { recoveredInput } from "./recovered.ts";
+import type { KeysOf } from "./requests/blocked-keys.ts";
+import { BlockedWrites } from "./requests/blocked-writes.ts";
+import { noLeader } from "./requests/no-leader.ts";
+import { ReadIndexes } from "./requests/read-index.ts";
+import { RaftSnapshots } from "./snapshots.ts";
 
 /** The effects that the driver leaves to this mode. */
 export type RaftOwnEffect = Exclude<RaftEffect, Pick<Effect, "kind">>;

@@ -1,5 +1,5 @@
-import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.js";
-import type { RaftNote } from "./core/effects.js";
+import { COMMON_EVENTS, type EventTexts, error, info, recorded, warn } from "../mode/events.ts";
+import type { RaftNote } from "./core/effects.ts";
 
 export const RAFT_EVENTS: EventTexts<RaftNote> = {
   ...COMMON_EVENTS,

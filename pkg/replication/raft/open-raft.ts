@@ -1,12 +1,12 @@
-import { PromiseFile } from "../peers/promise-file.js";
-import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.js";
-import { createRaftCore, type RaftCore } from "./core/step.js";
-import type { DiscoverySettings } from "./membership/discovery.js";
-import { BOOTSTRAP_RULES } from "./membership/discovery-plan.js";
-import { MembersFile } from "./membership/members-file.js";
-import { RaftMode } from "./mode.js";
-import type { OpenRaftDeps, RaftModeDeps, RaftSettings, RaftTiming } from "./mode-deps.js";
-import { PrimaryRegionMode } from "./regions/primary-region-mode.js";
+import { PromiseFile } from "../peers/promise-file.ts";
+import { DEFAULT_RAFT_LIMITS, type RaftLimits, type RaftTicks } from "./core/options.ts";
+import { createRaftCore, type RaftCore } from "./core/step.ts";
+import type { DiscoverySettings } from "./membership/discovery.ts";
+import { BOOTSTRAP_RULES } from "./membership/discovery-plan.ts";
+import { MembersFile } from "./membership/members-file.ts";
+import { RaftMode } from "./mode.ts";
+import type { OpenRaftDeps, RaftModeDeps, RaftSettings, RaftTiming } from "./mode-deps.ts";
+import { PrimaryRegionMode } from "./regions/primary-region-mode.ts";
 
 /** The default election timeout of the releases that store no promise. */
 const UNSTORED_PROMISE_MS = 1_000;

@@ -1,11 +1,11 @@
-import type { NodeId } from "../../base/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { InFlightAppends } from "../peers/in-flight-appends.js";
-import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.js";
-import type { PeerConnection, PeerMessage, Transport } from "../ports/index.js";
-import type { RaftMessage } from "./messages.js";
-import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wire/index.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { InFlightAppends } from "../peers/in-flight-appends.ts";
+import { EMPTY_ACK, PendingPeerRequests } from "../peers/pending-requests.ts";
+import type { PeerConnection, PeerMessage, Transport } from "../ports/index.ts";
+import type { RaftMessage } from "./messages.ts";
+import { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./wire/index.ts";
 
 export interface RaftPeersDeps {
   readonly transport: Transport;

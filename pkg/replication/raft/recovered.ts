@@ -1,8 +1,8 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { LogStore } from "../ports/index.js";
-import type { RaftInput } from "./core/effects.js";
-import { type ConfigEntry, decodeMembership } from "./core/membership.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { LogStore } from "../ports/index.ts";
+import type { RaftInput } from "./core/effects.ts";
+import { type ConfigEntry, decodeMembership } from "./core/membership.ts";
 
 /**
  * Builds the startup input of the Raft state machine from the log and from the stored cluster

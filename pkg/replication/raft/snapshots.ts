@@ -1,14 +1,14 @@
-import type { JsonValue, NodeId, Position, Term } from "../../base/index.js";
+import type { JsonValue, NodeId, Position, Term } from "../../base/index.ts";
 import {
   type ReceivedSnapshot,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,
   type TransferOutcome,
-} from "../snapshot/index.js";
-import type { RaftInput } from "./core/effects.js";
-import { type ConfigEntry, encodeMembership } from "./core/membership.js";
-import { type MembersFile, neededFrom, toConfigEntry } from "./membership/members-file.js";
+} from "../snapshot/index.ts";
+import type { RaftInput } from "./core/effects.ts";
+import { type ConfigEntry, encodeMembership } from "./core/membership.ts";
+import { type MembersFile, neededFrom, toConfigEntry } from "./membership/members-file.ts";
 
 export interface RaftSnapshotsDeps extends SnapshotTransfersDeps {
   readonly members: MembersFile;

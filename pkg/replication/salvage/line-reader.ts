@@ -1,4 +1,4 @@
-import type { File } from "../../runtime/index.js";
+import type { File } from "../../runtime/index.ts";
 
 const READ_BYTES = 256 * 1024;
 

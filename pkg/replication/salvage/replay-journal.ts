@@ -1,5 +1,5 @@
-import type { File, FileSystem } from "../../runtime/index.js";
-import { LineReader } from "./line-reader.js";
+import type { File, FileSystem } from "../../runtime/index.ts";
+import { LineReader } from "./line-reader.ts";
 
 /** Maps a write that was lost in a failover to the log index at which it was replayed. */
 export interface Relocation {

@@ -1,19 +1,19 @@
 import { describe, expect, it } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { createUser } from "../../../test/support/user-operations.js";
-import { toLogIndex, toTerm } from "../../base/index.js";
-import { VERSION_GUARDS } from "../../storage/apply/version-guards.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { createUser } from "../../../test/support/user-operations.ts";
+import { toLogIndex, toTerm } from "../../base/index.ts";
+import { VERSION_GUARDS } from "../../storage/apply/version-guards.ts";
 import {
   createMemoryStorage,
   encodeUserCommand,
   type Operation,
   type UserOperation,
-} from "../../storage/index.js";
-import type { WriteResult } from "../mode/tickets.js";
-import type { Entry } from "../ports/index.js";
-import { Replay } from "./replay.js";
-import { ReplayJournal } from "./replay-journal.js";
+} from "../../storage/index.ts";
+import type { WriteResult } from "../mode/tickets.ts";
+import type { Entry } from "../ports/index.ts";
+import { Replay } from "./replay.ts";
+import { ReplayJournal } from "./replay-journal.ts";
 
 /**
  * A surviving history that shares the prefix `common` with a lost one and is ten entries ahead of

@@ -1,7 +1,7 @@
-import type { WriteResult } from "../mode/tickets.js";
-import type { VersionGuard, VersionGuards } from "../ports/index.js";
-import type { Relocation, ReplayJournal } from "./replay-journal.js";
-import type { SalvagedEntry } from "./salvage-files.js";
+import type { WriteResult } from "../mode/tickets.ts";
+import type { VersionGuard, VersionGuards } from "../ports/index.ts";
+import type { Relocation, ReplayJournal } from "./replay-journal.ts";
+import type { SalvagedEntry } from "./salvage-files.ts";
 
 export interface ReplayDeps {
   readonly journal: ReplayJournal;

@@ -1,17 +1,17 @@
 import { isUtf8 } from "node:buffer";
-import type { JsonObject, JsonValue, NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { sh } from "../../base/shell.js";
-import { problem } from "../catalogue.js";
-import { envelopeFields } from "../command-envelope.js";
-import { isTransientCode, ReplicationError } from "../errors.js";
-import type { ForwardedWrite } from "../forwarding/index.js";
-import type { AdminCommand, Handler } from "../mode/mode.js";
-import type { WriteResult } from "../mode/tickets.js";
-import type { HealthProblem } from "../problem.js";
-import { Replay } from "./replay.js";
-import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage-files.js";
-import type { SalvageRules } from "./salvage-rules.js";
+import type { JsonObject, JsonValue, NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { sh } from "../../base/shell.ts";
+import { problem } from "../catalogue.ts";
+import { envelopeFields } from "../command-envelope.ts";
+import { isTransientCode, ReplicationError } from "../errors.ts";
+import type { ForwardedWrite } from "../forwarding/index.ts";
+import type { AdminCommand, Handler } from "../mode/mode.ts";
+import type { WriteResult } from "../mode/tickets.ts";
+import type { HealthProblem } from "../problem.ts";
+import { Replay } from "./replay.ts";
+import type { SalvagedEntry, SalvageFiles, SalvageSummary } from "./salvage-files.ts";
+import type { SalvageRules } from "./salvage-rules.ts";
 
 export interface SalvageCommandsDeps {
   readonly files: SalvageFiles;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
-import type { Entry } from "../ports/index.js";
-import { SalvageFiles } from "./salvage-files.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.ts";
+import type { Entry } from "../ports/index.ts";
+import { SalvageFiles } from "./salvage-files.ts";
 
 const DIRECTORY = "/data/salvage";
 const payload = (text: string) => new Uint8Array(Buffer.from(text));

@@ -9,14 +9,14 @@ import {
   type Term,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { Clock, File, FileSystem, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Entry, EntryKind } from "../ports/index.js";
-import { removeIncrementally } from "../snapshot/index.js";
-import { LineReader } from "./line-reader.js";
-import { ReplayJournal } from "./replay-journal.js";
+} from "../../base/index.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { Clock, File, FileSystem, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Entry, EntryKind } from "../ports/index.ts";
+import { removeIncrementally } from "../snapshot/index.ts";
+import { LineReader } from "./line-reader.ts";
+import { ReplayJournal } from "./replay-journal.ts";
 
 /** In the replication directory. */
 export const SALVAGE_DIRECTORY = "salvage";

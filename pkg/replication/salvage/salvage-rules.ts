@@ -1,6 +1,6 @@
-import type { Position, Term } from "../../base/index.js";
-import type { CommandToSql } from "../ports/command-sql.js";
-import type { Entry, VersionGuards } from "../ports/index.js";
+import type { Position, Term } from "../../base/index.ts";
+import type { CommandToSql } from "../ports/command-sql.ts";
+import type { Entry, VersionGuards } from "../ports/index.ts";
 
 /** What salvage knows about the entries of a log. */
 export interface SalvageRules {

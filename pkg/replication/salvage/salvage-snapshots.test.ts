@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.js";
-import { createMemoryStorage } from "../../storage/index.js";
-import type { Entry } from "../ports/index.js";
-import { decodeSnapshot } from "../snapshot/index.js";
-import { SalvageFiles } from "./salvage-files.js";
-import { SalvageSnapshots } from "./salvage-snapshots.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import { type LogIndex, type NodeId, toLogIndex, toTerm } from "../../base/index.ts";
+import { createMemoryStorage } from "../../storage/index.ts";
+import type { Entry } from "../ports/index.ts";
+import { decodeSnapshot } from "../snapshot/index.ts";
+import { SalvageFiles } from "./salvage-files.ts";
+import { SalvageSnapshots } from "./salvage-snapshots.ts";
 
 const DIRECTORY = "/data/salvage";
 const noop = (index: number): Entry => ({

@@ -1,10 +1,10 @@
-import type { NodeId, Position } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Clock, FileSystem, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { StateMachine } from "../ports/index.js";
-import { removeIncrementally, toSnapshotFile } from "../snapshot/index.js";
-import { writeReserved } from "../snapshot/write-reserved.js";
+import type { NodeId, Position } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Clock, FileSystem, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { StateMachine } from "../ports/index.ts";
+import { removeIncrementally, toSnapshotFile } from "../snapshot/index.ts";
+import { writeReserved } from "../snapshot/write-reserved.ts";
 
 const SUFFIX = ".snapshot";
 const TEMP_SUFFIX = `${SUFFIX}.tmp`;

@@ -11,5 +11,5 @@ export {
   SET_ASIDE_ITEMS_MAX,
   type SetAsideItem,
   totalBytes,
-} from "./inventory.js";
-export { type KeptCopy, SetAside, type SetAsideDeps } from "./set-aside.js";
+} from "./inventory.ts";
+export { type KeptCopy, SetAside, type SetAsideDeps } from "./set-aside.ts";

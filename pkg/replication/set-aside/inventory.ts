@@ -1,5 +1,5 @@
 import { join, resolve } from "node:path";
-import type { FileSystem } from "../../runtime/index.js";
+import type { FileSystem } from "../../runtime/index.ts";
 
 export const SET_ASIDE_DIRECTORY = "set-aside";
 /** In the replication directory: the next start sets the node's data aside. */

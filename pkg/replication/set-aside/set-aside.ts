@@ -1,18 +1,18 @@
 import { join } from "node:path";
-import type { LogIndex } from "../../base/index.js";
-import { type Chunks, readChunks } from "../../runtime/files.js";
-import type { Clock, FileSystem, Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { SetAsideHealth } from "../health-types.js";
-import { spaceShortage } from "../ports/disk-space.js";
+import type { LogIndex } from "../../base/index.ts";
+import { type Chunks, readChunks } from "../../runtime/files.ts";
+import type { Clock, FileSystem, Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { SetAsideHealth } from "../health-types.ts";
+import { spaceShortage } from "../ports/disk-space.ts";
 import {
   type ContentRecord,
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
-import { toSnapshotFile } from "../snapshot/snapshot-file.js";
-import { writeReserved } from "../snapshot/write-reserved.js";
+} from "../ports/index.ts";
+import { toSnapshotFile } from "../snapshot/snapshot-file.ts";
+import { writeReserved } from "../snapshot/write-reserved.ts";
 import {
   boundProblem,
   listSetAside,
@@ -24,7 +24,7 @@ import {
   sizeOf,
   totalBytes,
   unusedName,
-} from "./inventory.js";
+} from "./inventory.ts";
 
 /** Health reports reuse a scan of the directories for this long. */
 const SCAN_INTERVAL_MS = 1_000;

@@ -1,7 +1,7 @@
-import { isNoSpace } from "../../base/index.js";
-import type { File, FileSystem } from "../../runtime/index.js";
-import { openOrCreate, readMark, writeMark } from "../outcomes/mark-file.js";
-import { APPLY_DIRECTORY } from "./skip-list.js";
+import { isNoSpace } from "../../base/index.ts";
+import type { File, FileSystem } from "../../runtime/index.ts";
+import { openOrCreate, readMark, writeMark } from "../outcomes/mark-file.ts";
+import { APPLY_DIRECTORY } from "./skip-list.ts";
 
 /** The entries among which one failed or stalled. */
 export interface FailedRange {

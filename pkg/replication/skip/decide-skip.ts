@@ -1,8 +1,8 @@
-import { type Clock, delay, type Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { FailedRange } from "./apply-progress.js";
-import type { Skip } from "./skip-list.js";
-import { askMember, type MemberReport, type RemoteMember, type SkipMember } from "./skip-member.js";
+import { type Clock, delay, type Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { FailedRange } from "./apply-progress.ts";
+import type { Skip } from "./skip-list.ts";
+import { askMember, type MemberReport, type RemoteMember, type SkipMember } from "./skip-member.ts";
 
 const POLL_MS = 100;
 /** How long a decision is offered to the members. One that misses it asks at its next start. */

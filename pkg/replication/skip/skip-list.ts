@@ -1,11 +1,11 @@
-import { asBuffer } from "../../base/bytes.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { decodeEnvelope } from "../command-envelope.js";
-import { entryChecksum } from "../outcomes/outcome-log.js";
-import { decodeLevel, encodeLevel } from "../ports/format-level.js";
-import type { Entry, PeerPayload } from "../ports/index.js";
-import { PayloadFields } from "../wire/fields.js";
+import { asBuffer } from "../../base/bytes.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { decodeEnvelope } from "../command-envelope.ts";
+import { entryChecksum } from "../outcomes/outcome-log.ts";
+import { decodeLevel, encodeLevel } from "../ports/format-level.ts";
+import type { Entry, PeerPayload } from "../ports/index.ts";
+import { PayloadFields } from "../wire/fields.ts";
 
 /** In the replication directory. */
 export const APPLY_DIRECTORY = "apply";

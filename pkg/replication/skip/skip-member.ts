@@ -1,12 +1,12 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { FileSystem, Logger } from "../../runtime/index.js";
-import { callAdminCommand, serveAtTransport } from "../admin/admin-rpc.js";
-import { ReplicationError } from "../errors.js";
-import { isAccepted, OutcomeFiles } from "../outcomes/outcome-files.js";
-import type { PeerConnection, PeerGate, PeerPayload, RequestHandler } from "../ports/index.js";
-import { PayloadFields } from "../wire/fields.js";
-import { readProgress } from "./apply-progress.js";
-import { decodeSkips, type Skip, SkipList } from "./skip-list.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import type { FileSystem, Logger } from "../../runtime/index.ts";
+import { callAdminCommand, serveAtTransport } from "../admin/admin-rpc.ts";
+import { ReplicationError } from "../errors.ts";
+import { isAccepted, OutcomeFiles } from "../outcomes/outcome-files.ts";
+import type { PeerConnection, PeerGate, PeerPayload, RequestHandler } from "../ports/index.ts";
+import { PayloadFields } from "../wire/fields.ts";
+import { readProgress } from "./apply-progress.ts";
+import { decodeSkips, type Skip, SkipList } from "./skip-list.ts";
 
 const CALL_TIMEOUT_MS = 2_000;
 /** `behind`: the member has not reached the entry. `unknown`: it has no record of its progress. */

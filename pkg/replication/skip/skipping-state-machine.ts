@@ -1,11 +1,11 @@
-import { type Awaitable, isPromiseLike, type Position } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import type { Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
-import type { ApplyResult, Entry, StateMachine } from "../ports/index.js";
-import type { ProgressFile } from "./apply-progress.js";
-import type { SkipList } from "./skip-list.js";
+import { type Awaitable, isPromiseLike, type Position } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { ForwardingStateMachine } from "../ports/forwarding-state-machine.ts";
+import type { ApplyResult, Entry, StateMachine } from "../ports/index.ts";
+import type { ProgressFile } from "./apply-progress.ts";
+import type { SkipList } from "./skip-list.ts";
 
 export interface SkippingDeps {
   readonly skips: SkipList;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { LogIndex, NodeId } from "../../base/index.js";
-import { CatchUpRetention } from "./catch-up-retention.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import { CatchUpRetention } from "./catch-up-retention.ts";
 
 const at = (index: number) => index as LogIndex;
 const [a, b] = ["a" as NodeId, "b" as NodeId];

@@ -1,4 +1,4 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
 
 /**
  * Retains the log after a snapshot while its receiver catches up. If those entries were compacted

@@ -1,6 +1,6 @@
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import type { SnapshotReader } from "../ports/index.js";
+import type { SnapshotReader } from "../ports/index.ts";
 
 /** One chunk of a snapshot, with its checksums. */
 export interface SourceChunk {

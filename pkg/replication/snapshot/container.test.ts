@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { toLogIndex, toTerm } from "../../base/index.js";
-import { CHUNK_BYTES_MAX, decodeSnapshot, encodeSnapshot } from "./container.js";
+import { toLogIndex, toTerm } from "../../base/index.ts";
+import { CHUNK_BYTES_MAX, decodeSnapshot, encodeSnapshot } from "./container.ts";
 
 const MANIFEST = {
   clusterId: "c",

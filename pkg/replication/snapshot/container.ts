@@ -1,8 +1,8 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { ByteReader, isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.js";
-import { decodeHistory, encodeHistory, type History } from "../history/index.js";
-import { StateMachineError } from "../ports/index.js";
+import { ByteReader, isSafeCount, type Position, toLogIndex, toTerm } from "../../base/index.ts";
+import { decodeHistory, encodeHistory, type History } from "../history/index.ts";
+import { StateMachineError } from "../ports/index.ts";
 
 /*
  * header   "NORNSNAP", u32 version, u32 manifest bytes, manifest (JSON), u32 CRC32 of all before

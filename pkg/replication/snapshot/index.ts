@@ -17,19 +17,19 @@
  * acknowledged chunk.
  */
 
-export { decodeSnapshot, encodeSnapshot } from "./container.js";
-export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.js";
-export { removeIncrementally } from "./remove-incrementally.js";
-export { toSnapshotFile } from "./snapshot-file.js";
-export { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.js";
+export { decodeSnapshot, encodeSnapshot } from "./container.ts";
+export { SNAPSHOT_LIMITS, type SnapshotLimits } from "./core/limits.ts";
+export { removeIncrementally } from "./remove-incrementally.ts";
+export { toSnapshotFile } from "./snapshot-file.ts";
+export { type ReceivedSnapshot, SnapshotReceiver } from "./snapshot-receiver.ts";
 export {
   SnapshotSender,
   type SnapshotSenderDeps,
   type TransferOutcome,
-} from "./snapshot-sender.js";
+} from "./snapshot-sender.ts";
 export {
   type IncomingSnapshot,
   SnapshotTransfers,
   type SnapshotTransfersDeps,
   type SnapshotTransfersHost,
-} from "./transfers.js";
+} from "./transfers.ts";

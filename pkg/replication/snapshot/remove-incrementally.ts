@@ -1,4 +1,4 @@
-import type { FileSystem, Timers } from "../../runtime/index.js";
+import type { FileSystem, Timers } from "../../runtime/index.ts";
 
 const STEP_BYTES = 8 * 1024 * 1024;
 

@@ -1,5 +1,5 @@
 import { dirname } from "node:path";
-import type { File, FileSystem } from "../../runtime/index.js";
+import type { File, FileSystem } from "../../runtime/index.ts";
 
 /**
  * One logical file in the segments `path`, `path.1`, `path.2` and so on, so that its start can be

@@ -1,5 +1,5 @@
-import type { SnapshotReader } from "../ports/index.js";
-import { encodeSnapshot, type SnapshotManifest } from "./container.js";
+import type { SnapshotReader } from "../ports/index.ts";
+import { encodeSnapshot, type SnapshotManifest } from "./container.ts";
 
 /** SQLite's file magic. Any other snapshot body is in its state machine's own format. */
 const SQLITE = Buffer.from("SQLite format 3\0", "latin1");

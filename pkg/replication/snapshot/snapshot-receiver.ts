@@ -7,36 +7,36 @@ import {
   type LogIndex,
   type NodeId,
   type Term,
-} from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { FileSystem, Logger, LogLevel, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
+} from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { FileSystem, Logger, LogLevel, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
 import {
   type Reservation,
   reserveSpace,
   spaceShortage,
   unreservedBytes,
-} from "../ports/disk-space.js";
-import type { PeerMessage } from "../ports/index.js";
-import { checkSnapshotLimits, type SnapshotLimits } from "./core/limits.js";
+} from "../ports/disk-space.ts";
+import type { PeerMessage } from "../ports/index.ts";
+import { checkSnapshotLimits, type SnapshotLimits } from "./core/limits.ts";
 import {
   chunkCount,
   chunkLength,
   type SnapshotOffer,
   type SnapshotReply,
   type SnapshotRequest,
-} from "./core/messages.js";
-import { stepReceiver } from "./core/receiver.js";
+} from "./core/messages.ts";
+import { stepReceiver } from "./core/receiver.ts";
 import {
   assertReceiver,
   newReceiver,
   type ReceiverEffect,
   type ReceiverInput,
   type ReceiverState,
-} from "./core/receiver-state.js";
-import { removeIncrementally } from "./remove-incrementally.js";
-import { installBytes, StagedFile } from "./staged-file.js";
-import { replyToPeer, requestFromPeer } from "./wire.js";
+} from "./core/receiver-state.ts";
+import { removeIncrementally } from "./remove-incrementally.ts";
+import { installBytes, StagedFile } from "./staged-file.ts";
+import { replyToPeer, requestFromPeer } from "./wire.ts";
 
 const TASK = "receiving a snapshot";
 const FILE_NAME = "incoming.snapshot";

@@ -7,13 +7,13 @@ import {
   type NodeId,
   type Position,
   type Term,
-} from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Logger, Random, Timers } from "../../runtime/index.js";
-import type { PeerConnection, SnapshotReader, StateMachine } from "../ports/index.js";
-import { ChunkSource, type SourceChunk } from "./chunk-source.js";
-import { checkSnapshotLimits, type SnapshotLimits, windowChunks } from "./core/limits.js";
-import { chunkCount, type SnapshotOffer, type SnapshotRequest } from "./core/messages.js";
+} from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Logger, Random, Timers } from "../../runtime/index.ts";
+import type { PeerConnection, SnapshotReader, StateMachine } from "../ports/index.ts";
+import { ChunkSource, type SourceChunk } from "./chunk-source.ts";
+import { checkSnapshotLimits, type SnapshotLimits, windowChunks } from "./core/limits.ts";
+import { chunkCount, type SnapshotOffer, type SnapshotRequest } from "./core/messages.ts";
 import {
   assertSender,
   newSender,
@@ -24,8 +24,8 @@ import {
   type SenderState,
   type SentMessage,
   stepSender,
-} from "./core/sender.js";
-import { replyFromPeer, requestToPeer } from "./wire.js";
+} from "./core/sender.ts";
+import { replyFromPeer, requestToPeer } from "./wire.ts";
 
 export interface SnapshotSenderDeps {
   readonly nodeId: NodeId;

@@ -1,12 +1,12 @@
 import { createHash, type Hash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import { invariant, type JsonValue, type NodeId, parseNodeId } from "../../base/index.js";
-import type { File, FileSystem } from "../../runtime/index.js";
-import { StateMachineError } from "../ports/index.js";
-import { CONFIG_BYTES_MAX } from "./core/limits.js";
-import { chunkCount, chunkLength, type SnapshotOffer } from "./core/messages.js";
-import { SegmentedFile } from "./segmented-file.js";
-import { offerFromJson, offerToJson } from "./wire.js";
+import { invariant, type JsonValue, type NodeId, parseNodeId } from "../../base/index.ts";
+import type { File, FileSystem } from "../../runtime/index.ts";
+import { StateMachineError } from "../ports/index.ts";
+import { CONFIG_BYTES_MAX } from "./core/limits.ts";
+import { chunkCount, chunkLength, type SnapshotOffer } from "./core/messages.ts";
+import { SegmentedFile } from "./segmented-file.ts";
+import { offerFromJson, offerToJson } from "./wire.ts";
 
 /*
  * header   "NORNSTAG", u32 version, u32 JSON bytes, JSON {from, offer}, u32 CRC32 of all before

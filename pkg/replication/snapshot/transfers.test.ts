@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { silentLogger } from "../../runtime/index.js";
-import { nodeFileSystem, systemRandom, systemTimers } from "../../runtime/node/index.js";
-import { SnapshotTransfers } from "./transfers.js";
+import { silentLogger } from "../../runtime/index.ts";
+import { nodeFileSystem, systemRandom, systemTimers } from "../../runtime/node/index.ts";
+import { SnapshotTransfers } from "./transfers.ts";
 
 it("RA-21 retains the log while a snapshot is still being created, and releases it after a failure", async () => {
   const directory = mkdtempSync(path.join(tmpdir(), "transfers-"));

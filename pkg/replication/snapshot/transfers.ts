@@ -1,21 +1,21 @@
 import { join } from "node:path";
-import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.js";
-import type { FileSystem, Logger, Random, Timers } from "../../runtime/index.js";
+import type { JsonValue, LogIndex, NodeId, Position, Term } from "../../base/index.ts";
+import type { FileSystem, Logger, Random, Timers } from "../../runtime/index.ts";
 import type {
   LogStore,
   PeerConnection,
   PeerMessage,
   SnapshotReader,
   StateMachine,
-} from "../ports/index.js";
-import { CatchUpRetention } from "./catch-up-retention.js";
-import { SNAPSHOT_LIMITS } from "./core/limits.js";
+} from "../ports/index.ts";
+import { CatchUpRetention } from "./catch-up-retention.ts";
+import { SNAPSHOT_LIMITS } from "./core/limits.ts";
 import {
   type ReceivedSnapshot,
   SnapshotReceiver,
   type SnapshotReceiverDeps,
-} from "./snapshot-receiver.js";
-import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.js";
+} from "./snapshot-receiver.ts";
+import { SnapshotSender, type TransferOutcome } from "./snapshot-sender.ts";
 
 export interface SnapshotTransfersDeps
   extends Pick<SnapshotReceiverDeps, "dataDirectory" | "reserveBytes"> {

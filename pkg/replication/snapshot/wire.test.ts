@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { toLogIndex, toTerm } from "../../base/index.js";
-import { decodeEnvelope, encodeFrame } from "../../transport/index.js";
-import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
-import { CONFIG_BYTES_MAX } from "./core/limits.js";
-import { REFUSALS, type SnapshotReply, type SnapshotRequest } from "./core/messages.js";
-import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
+import { toLogIndex, toTerm } from "../../base/index.ts";
+import { decodeEnvelope, encodeFrame } from "../../transport/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.ts";
+import { CONFIG_BYTES_MAX } from "./core/limits.ts";
+import { REFUSALS, type SnapshotReply, type SnapshotRequest } from "./core/messages.ts";
+import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.ts";
 
 function cross(message: PeerMessage): PeerMessage {
   const { type, payload } = decodeEnvelope(encodeFrame(message).subarray(4));

@@ -1,13 +1,13 @@
-import type { JsonValue } from "../../base/index.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
-import { badField, PayloadFields } from "../wire/index.js";
-import { CONFIG_BYTES_MAX } from "./core/limits.js";
+import type { JsonValue } from "../../base/index.ts";
+import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.ts";
+import { badField, PayloadFields } from "../wire/index.ts";
+import { CONFIG_BYTES_MAX } from "./core/limits.ts";
 import {
   REFUSALS,
   type SnapshotOffer,
   type SnapshotReply,
   type SnapshotRequest,
-} from "./core/messages.js";
+} from "./core/messages.ts";
 
 const ID_LENGTH_MAX = 128;
 const CRC_MAX = 0xffff_ffff;

@@ -1,7 +1,7 @@
 import { dirname } from "node:path";
-import { type Chunks, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { reserveSpace, type SpaceRequest } from "../ports/disk-space.js";
+import { type Chunks, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { reserveSpace, type SpaceRequest } from "../ports/disk-space.ts";
 
 /**
  * Like `replaceFile`, for a large file. It reserves the space first, and returns it on failure.

@@ -1,9 +1,9 @@
-import { type NodeId, type Position, unreachable } from "../../base/index.js";
-import type { Clock, Logger } from "../../runtime/index.js";
-import { Dispatcher } from "../admin/dispatcher.js";
-import { diskProblems } from "../core/disk-conditions.js";
-import { toClusterDiagnostics } from "../driver/diagnostics.js";
-import { COMMON_EVENTS, info } from "../mode/events.js";
+import { type NodeId, type Position, unreachable } from "../../base/index.ts";
+import type { Clock, Logger } from "../../runtime/index.ts";
+import { Dispatcher } from "../admin/dispatcher.ts";
+import { diskProblems } from "../core/disk-conditions.ts";
+import { toClusterDiagnostics } from "../driver/diagnostics.ts";
+import { COMMON_EVENTS, info } from "../mode/events.ts";
 import {
   type AdminCommand,
   type AdminResult,
@@ -11,16 +11,16 @@ import {
   Mode,
   type ModeHealth,
   type SettleRead,
-} from "../mode/mode.js";
-import type { Write } from "../mode/tickets.js";
-import type { WriteCondition } from "../mode/write-queue.js";
-import type { FormatInfo, LogStore } from "../ports/index.js";
-import type { ReadLevel } from "../replicator.js";
-import type { RequestsOf } from "../requests.js";
-import { type FormatLevelCache, InitialLevel, Upgrade } from "../upgrade/index.js";
-import type { StandaloneInput } from "./core/inputs.js";
-import type { StandaloneState } from "./core/state.js";
-import { standaloneCore } from "./core/step.js";
+} from "../mode/mode.ts";
+import type { Write } from "../mode/tickets.ts";
+import type { WriteCondition } from "../mode/write-queue.ts";
+import type { FormatInfo, LogStore } from "../ports/index.ts";
+import type { ReadLevel } from "../replicator.ts";
+import type { RequestsOf } from "../requests.ts";
+import { type FormatLevelCache, InitialLevel, Upgrade } from "../upgrade/index.ts";
+import type { StandaloneInput } from "./core/inputs.ts";
+import type { StandaloneState } from "./core/state.ts";
+import { standaloneCore } from "./core/step.ts";
 
 export interface StandaloneDeps {
   readonly nodeId: NodeId;

@@ -2,7 +2,7 @@ import {
   APPLY_CHECKS_LEVEL,
   type ApplicationRules,
   type FormatInfo,
-} from "../ports/format-level.js";
+} from "../ports/format-level.ts";
 
 /** What a member supports. `newest` is null if the member did not respond. */
 interface Supported extends Pick<FormatInfo, "newestVersion" | "newestCommands"> {

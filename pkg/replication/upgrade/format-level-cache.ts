@@ -1,4 +1,4 @@
-import type { FormatInfo, StateMachine } from "../ports/index.js";
+import type { FormatInfo, StateMachine } from "../ports/index.ts";
 
 /** Caches the state machine's format level for synchronous access. */
 export class FormatLevelCache {

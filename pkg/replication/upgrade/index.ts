@@ -4,6 +4,6 @@
  * the level, so all nodes change their apply behavior at the same log index.
  */
 
-export { FormatLevelCache } from "./format-level-cache.js";
-export { type Founding, InitialLevel, isNewLog } from "./initial-level.js";
-export { FORMAT_QUERY, type LinkedClusters, reportedFormat, Upgrade } from "./upgrade.js";
+export { FormatLevelCache } from "./format-level-cache.ts";
+export { type Founding, InitialLevel, isNewLog } from "./initial-level.ts";
+export { FORMAT_QUERY, type LinkedClusters, reportedFormat, Upgrade } from "./upgrade.ts";

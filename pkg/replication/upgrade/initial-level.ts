@@ -1,15 +1,15 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Clock, Logger } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { WriteCondition } from "../mode/write-queue.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Clock, Logger } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { WriteCondition } from "../mode/write-queue.ts";
 import {
   type ApplicationRules,
   type FormatInfo,
   floorOf,
   isBelowFloor,
   type LogStore,
-} from "../ports/index.js";
-import { negotiateRules } from "./application-rules.js";
+} from "../ports/index.ts";
+import { negotiateRules } from "./application-rules.ts";
 
 const POLL_MS = 200;
 const SCAN_BYTES = 65_536;

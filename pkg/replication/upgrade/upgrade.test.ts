@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { settle } from "../../../test/support/index.js";
-import type { JsonValue, NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write } from "../mode/tickets.js";
-import { decodeLevel, type FormatInfo } from "../ports/index.js";
-import { FormatLevelCache } from "./format-level-cache.js";
-import { Upgrade } from "./upgrade.js";
+import { settle } from "../../../test/support/index.ts";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write } from "../mode/tickets.ts";
+import { decodeLevel, type FormatInfo } from "../ports/index.ts";
+import { FormatLevelCache } from "./format-level-cache.ts";
+import { Upgrade } from "./upgrade.ts";
 
 const NEW = { level: 1, newest: 2 };
 const OLD = new ReplicationError("CONFLICT", 'mode raft has no "format"');

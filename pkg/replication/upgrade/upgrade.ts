@@ -1,8 +1,8 @@
-import type { JsonValue, NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { ReplicationError } from "../errors.js";
-import type { AdminCommand, Handler } from "../mode/mode.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
+import type { JsonValue, NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { ReplicationError } from "../errors.ts";
+import type { AdminCommand, Handler } from "../mode/mode.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
 import {
   type ApplicationRules,
   encodeLevel,
@@ -12,10 +12,10 @@ import {
   isBelowFloor,
   toFormat,
   VERSIONS_LEVEL,
-} from "../ports/index.js";
-import { awaitsRules, negotiateRules } from "./application-rules.js";
-import type { FormatLevelCache } from "./format-level-cache.js";
-import type { InitialLevel } from "./initial-level.js";
+} from "../ports/index.ts";
+import { awaitsRules, negotiateRules } from "./application-rules.ts";
+import type { FormatLevelCache } from "./format-level-cache.ts";
+import type { InitialLevel } from "./initial-level.ts";
 
 export interface MemberResponse {
   readonly node: NodeId;

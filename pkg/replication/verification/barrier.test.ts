@@ -1,14 +1,14 @@
 import { expect, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/support/index.js";
-import { type LogIndex, NO_POSITION, type Term } from "../../base/index.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { createMemoryStorage } from "../../storage/index.js";
-import { openSegmentedLog } from "../../wal/index.js";
-import type { Core, CoreView } from "../core/effects.js";
-import { Driver, type TicketResult } from "../driver/driver.js";
-import { DEFAULT_LIMITS } from "../limits.js";
-import type { Entry } from "../ports/index.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { SimDisk, seededRandom, settle, VirtualTime } from "../../../test/support/index.ts";
+import { type LogIndex, NO_POSITION, type Term } from "../../base/index.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { createMemoryStorage } from "../../storage/index.ts";
+import { openSegmentedLog } from "../../wal/index.ts";
+import type { Core, CoreView } from "../core/effects.ts";
+import { Driver, type TicketResult } from "../driver/driver.ts";
+import { DEFAULT_LIMITS } from "../limits.ts";
+import type { Entry } from "../ports/index.ts";
 
 interface State {
   readonly appliedIndex: LogIndex;

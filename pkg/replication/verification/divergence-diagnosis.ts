@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { differences } from "./core/judge.js";
+import type { LogIndex } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { differences } from "./core/judge.ts";
 
 /** A replica's shard checksums around a repair, and the correct ones, at one log index. */
 export interface RepairDigests {

@@ -1,6 +1,6 @@
-import { replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
-import type { RoundReport } from "./report.js";
+import { replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import type { RoundReport } from "./report.ts";
 
 /** The number of report files retained. The oldest is deleted first. */
 const DUMPS_MAX = 16;

@@ -1,9 +1,9 @@
-import type { NodeId } from "../../base/index.js";
-import type { NodeHistory } from "../history/index.js";
-import { isAccepted, type OutcomeFiles } from "../outcomes/outcome-files.js";
-import { awaitsVersion } from "../upgrade/application-rules.js";
-import type { FormatLevelCache } from "../upgrade/index.js";
-import { type Evidence, RANGES_MAX } from "./core/review.js";
+import type { NodeId } from "../../base/index.ts";
+import type { NodeHistory } from "../history/index.ts";
+import { isAccepted, type OutcomeFiles } from "../outcomes/outcome-files.ts";
+import { awaitsVersion } from "../upgrade/application-rules.ts";
+import type { FormatLevelCache } from "../upgrade/index.ts";
+import { type Evidence, RANGES_MAX } from "./core/review.ts";
 
 export interface EvidenceDeps {
   readonly files: OutcomeFiles;

@@ -19,6 +19,6 @@
  * A second marker then makes the replica fetch those records from its peers, or install a snapshot.
  */
 
-export { VERIFY_LIMITS } from "./core/limits.js";
-export { ReplaceableState } from "./replaceable-state.js";
-export { Verification, type VerificationHost } from "./verification.js";
+export { VERIFY_LIMITS } from "./core/limits.ts";
+export { ReplaceableState } from "./replaceable-state.ts";
+export { Verification, type VerificationHost } from "./verification.ts";

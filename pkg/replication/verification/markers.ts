@@ -1,11 +1,11 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Write, WriteResult } from "../mode/tickets.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
-import type { Marker } from "./core/messages.js";
-import type { MarkerRequest } from "./rounds.js";
-import { encodeMarker, FULL_SUFFIX } from "./wire.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Write, WriteResult } from "../mode/tickets.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
+import type { Marker } from "./core/messages.ts";
+import type { MarkerRequest } from "./rounds.ts";
+import { encodeMarker, FULL_SUFFIX } from "./wire.ts";
 
 export interface MarkersDeps {
   readonly self: NodeId;

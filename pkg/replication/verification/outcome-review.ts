@@ -1,10 +1,10 @@
-import { type LogIndex, type NodeId, once } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { differences, judge, placeholderChecksum, type ReplicaChecksums } from "./core/judge.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
-import { type Review, review } from "./core/review.js";
-import { type Findings, judgePair, type SelfCheck, toFindings } from "./core/self-check.js";
-import type { Members, ReplicaHost } from "./replica.js";
+import { type LogIndex, type NodeId, once } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { differences, judge, placeholderChecksum, type ReplicaChecksums } from "./core/judge.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
+import { type Review, review } from "./core/review.ts";
+import { type Findings, judgePair, type SelfCheck, toFindings } from "./core/self-check.ts";
+import type { Members, ReplicaHost } from "./replica.ts";
 
 export interface OutcomeReviewDeps extends Pick<ReplicaHost, "ask"> {
   readonly recordsOutcomes: boolean;

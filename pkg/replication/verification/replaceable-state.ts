@@ -1,7 +1,7 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import type { Overruling } from "../abort/overruling.js";
-import { ForwardingStateMachine } from "../ports/forwarding-state-machine.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { Overruling } from "../abort/overruling.ts";
+import { ForwardingStateMachine } from "../ports/forwarding-state-machine.ts";
 import {
   type ApplyResult,
   type ComparableContent,
@@ -11,9 +11,9 @@ import {
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
-import { OPTIONAL_METHODS, type StateMachineMethod } from "../ports/state-machine.js";
-import type { SetAside } from "../set-aside/index.js";
+} from "../ports/index.ts";
+import { OPTIONAL_METHODS, type StateMachineMethod } from "../ports/state-machine.ts";
+import type { SetAside } from "../set-aside/index.ts";
 
 interface Lost {
   readonly reason: string;

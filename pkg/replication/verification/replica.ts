@@ -1,8 +1,8 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
-import type { Overruling } from "../abort/overruling.js";
-import type { Divergence } from "../health-types.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.ts";
+import type { Overruling } from "../abort/overruling.ts";
+import type { Divergence } from "../health-types.ts";
 import {
   type ComparableContent,
   type ContentCheck,
@@ -12,18 +12,18 @@ import {
   type SnapshotReader,
   type StateMachine,
   StateMachineError,
-} from "../ports/index.js";
-import type { KeptCopy, SetAside } from "../set-aside/index.js";
-import type { IncomingSnapshot } from "../snapshot/index.js";
-import { awaitsVersion } from "../upgrade/application-rules.js";
-import { differences, majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
-import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
-import type { SelfCheck } from "./core/self-check.js";
-import { DivergenceDiagnosis } from "./divergence-diagnosis.js";
-import { type EvidenceDeps, readEvidence } from "./evidence.js";
-import { UNCHECKED_PRIMARY, UncheckedPrimary } from "./unchecked-primary.js";
-import { decodeMarker, FULL_SUFFIX } from "./wire.js";
+} from "../ports/index.ts";
+import type { KeptCopy, SetAside } from "../set-aside/index.ts";
+import type { IncomingSnapshot } from "../snapshot/index.ts";
+import { awaitsVersion } from "../upgrade/application-rules.ts";
+import { differences, majorityChecksums, NO_CHECKSUM, placeholderChecksum } from "./core/judge.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
+import type { Marker, VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.ts";
+import type { SelfCheck } from "./core/self-check.ts";
+import { DivergenceDiagnosis } from "./divergence-diagnosis.ts";
+import { type EvidenceDeps, readEvidence } from "./evidence.ts";
+import { UNCHECKED_PRIMARY, UncheckedPrimary } from "./unchecked-primary.ts";
+import { decodeMarker, FULL_SUFFIX } from "./wire.ts";
 
 /** A reseed ends on its receiver, so the next may begin while earlier snapshots are still open. */
 const OUTGOING_SNAPSHOTS_MAX = 4;

@@ -1,5 +1,5 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import type { Mismatch } from "./core/judge.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import type { Mismatch } from "./core/judge.ts";
 
 /**
  * A record that differs between a replica and the majority, with a description of the command that

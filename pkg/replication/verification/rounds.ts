@@ -1,6 +1,6 @@
-import type { LogIndex, NodeId } from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { ContentKey } from "../ports/index.js";
+import type { LogIndex, NodeId } from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { ContentKey } from "../ports/index.ts";
 import {
   chooseRepair,
   differences,
@@ -12,19 +12,19 @@ import {
   sampleShards,
   samplesDiffer,
   type Verdict,
-} from "./core/judge.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
+} from "./core/judge.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
 import type {
   DigestQuery,
   Marker,
   VerifyAnswers,
   VerifyQuery,
   VerifyReply,
-} from "./core/messages.js";
-import type { Review } from "./core/review.js";
-import type { OutcomeReview } from "./outcome-review.js";
-import type { Members, ReplicaHost } from "./replica.js";
-import type { NamedMismatch, NodeReport, RoundReport } from "./report.js";
+} from "./core/messages.ts";
+import type { Review } from "./core/review.ts";
+import type { OutcomeReview } from "./outcome-review.ts";
+import type { Members, ReplicaHost } from "./replica.ts";
+import type { NamedMismatch, NodeReport, RoundReport } from "./report.ts";
 
 /** The payload of a marker, before its id is assigned. */
 export type MarkerRequest = Marker extends infer M

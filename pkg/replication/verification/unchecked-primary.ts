@@ -1,4 +1,4 @@
-import type { Term } from "../../base/index.js";
+import type { Term } from "../../base/index.ts";
 
 export const UNCHECKED_PRIMARY =
   "its state differs from that of a primary whose release cannot check its own; upgrade the primary, or name the replica to keep: nornicctl verify --keep ID";

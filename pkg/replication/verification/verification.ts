@@ -1,22 +1,22 @@
-import type { JsonValue, LogIndex, NodeId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { sh } from "../../base/shell.js";
-import { delay, type FileSystem, type Metrics } from "../../runtime/index.js";
-import { ReplicationError } from "../errors.js";
-import type { Divergence } from "../health-types.js";
-import type { Write } from "../mode/tickets.js";
-import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.js";
-import type { IncomingSnapshot } from "../snapshot/index.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
-import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.js";
-import { DIVERGENCE_CAUSES, NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.js";
-import { writeDump } from "./dump.js";
-import { Markers } from "./markers.js";
-import { OutcomeReview } from "./outcome-review.js";
-import { Replica, type ReplicaDeps, type ReplicaHost } from "./replica.js";
-import type { KeepReplicaResult, RoundReport } from "./report.js";
-import { Rounds } from "./rounds.js";
-import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.js";
+import type { JsonValue, LogIndex, NodeId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { sh } from "../../base/shell.ts";
+import { delay, type FileSystem, type Metrics } from "../../runtime/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { Divergence } from "../health-types.ts";
+import type { Write } from "../mode/tickets.ts";
+import type { ContentCheck, Entry, PeerConnection, PeerMessage } from "../ports/index.ts";
+import type { IncomingSnapshot } from "../snapshot/index.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
+import type { VerifyAnswers, VerifyQuery, VerifyReply } from "./core/messages.ts";
+import { DIVERGENCE_CAUSES, NOT_DETERMINISTIC_HINT } from "./divergence-diagnosis.ts";
+import { writeDump } from "./dump.ts";
+import { Markers } from "./markers.ts";
+import { OutcomeReview } from "./outcome-review.ts";
+import { Replica, type ReplicaDeps, type ReplicaHost } from "./replica.ts";
+import type { KeepReplicaResult, RoundReport } from "./report.ts";
+import { Rounds } from "./rounds.ts";
+import { replyFromPeer, replyToPeer, requestFromPeer, requestToPeer } from "./wire.ts";
 
 /** Callbacks from replica verification into the replication mode. */
 export interface VerificationHost extends Omit<ReplicaHost, "ask"> {

@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, test } from "vitest";
-import { type NodeId, toLogIndex } from "../../base/index.js";
-import { decodeEnvelope, encodeFrame } from "../../transport/index.js";
-import { ReplicationError } from "../errors.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
-import type { Marker, VerifyQuery, VerifyReply } from "./core/messages.js";
+import { type NodeId, toLogIndex } from "../../base/index.ts";
+import { decodeEnvelope, encodeFrame } from "../../transport/index.ts";
+import { ReplicationError } from "../errors.ts";
+import { MessageType, type PeerMessage, type PeerPayload } from "../ports/index.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
+import type { Marker, VerifyQuery, VerifyReply } from "./core/messages.ts";
 import {
   decodeMarker,
   encodeMarker,
@@ -13,7 +13,7 @@ import {
   replyToPeer,
   requestFromPeer,
   requestToPeer,
-} from "./wire.js";
+} from "./wire.ts";
 
 function cross(message: PeerMessage): PeerMessage {
   const { type, payload } = decodeEnvelope(encodeFrame(message).subarray(4));

@@ -1,20 +1,20 @@
-import { isSafeCount, renameKeys } from "../../base/index.js";
+import { isSafeCount, renameKeys } from "../../base/index.ts";
 import {
   type ContentResults,
   MessageType,
   type PeerMessage,
   type PeerPayload,
-} from "../ports/index.js";
-import { PayloadFields } from "../wire/index.js";
-import { VERIFY_LIMITS } from "./core/limits.js";
+} from "../ports/index.ts";
+import { PayloadFields } from "../wire/index.ts";
+import { VERIFY_LIMITS } from "./core/limits.ts";
 import type {
   Marker,
   VerifyAnswers,
   VerifyQuery,
   VerifyReply,
   VerifyRequest,
-} from "./core/messages.js";
-import { type Evidence, RANGES_MAX } from "./core/review.js";
+} from "./core/messages.ts";
+import { type Evidence, RANGES_MAX } from "./core/review.ts";
 
 const { shards, sampleKeysMax, keysMax, narrowMax } = VERIFY_LIMITS;
 /** A key is the record type followed by an id, or by a label and a property name. */

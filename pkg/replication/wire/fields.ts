@@ -8,9 +8,9 @@ import {
   type Term,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { ReplicationError } from "../errors.js";
-import type { PeerPayload } from "../ports/index.js";
+} from "../../base/index.ts";
+import { ReplicationError } from "../errors.ts";
+import type { PeerPayload } from "../ports/index.ts";
 
 /** Builds the error for an invalid field in a peer's message. */
 export function badField(field: string, mustBe: string): ReplicationError {

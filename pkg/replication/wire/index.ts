@@ -3,4 +3,4 @@
  * fails with `INVALID` and its path.
  */
 
-export { badField, isRecord, PayloadFields, type PayloadRecord, toRecord } from "./fields.js";
+export { badField, isRecord, PayloadFields, type PayloadRecord, toRecord } from "./fields.ts";

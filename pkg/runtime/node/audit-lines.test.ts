@@ -1,9 +1,9 @@
 import { format } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Logger } from "../index.js";
-import { toLogger } from "../logger.js";
-import { pinoLogger, prettyFormat } from "./logger.js";
-import { warningLogger } from "./warning-logger.js";
+import type { Logger } from "../index.ts";
+import { toLogger } from "../logger.ts";
+import { pinoLogger, prettyFormat } from "./logger.ts";
+import { warningLogger } from "./warning-logger.ts";
 
 const AUDITED = [{ level: "info", event: "admin_command", audit: true }];
 

@@ -1,5 +1,5 @@
 /** Tells the main thread when any thread writes a stream of large values. */
-import { raiseSignal } from "./thread-signals.js";
+import { raiseSignal } from "./thread-signals.ts";
 
 /** A report takes this much, in large writes of one thread within one second. */
 const STREAM_BYTES = 2 * 1024 * 1024;

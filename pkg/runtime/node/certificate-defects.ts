@@ -1,10 +1,10 @@
 import { X509Certificate } from "node:crypto";
 import { duplexPair } from "node:stream";
 import * as tls from "node:tls";
-import type { TlsOptions } from "../network.js";
-import { certificateNames } from "./peer-names.js";
-import { codeOf } from "./system-error.js";
-import { credentials } from "./tls-credentials.js";
+import type { TlsOptions } from "../network.ts";
+import { certificateNames } from "./peer-names.ts";
+import { codeOf } from "./system-error.ts";
+import { credentials } from "./tls-credentials.ts";
 
 /** Why a peer with the same options would reject the certificate, for each role in which it would. */
 export interface RoleDefects {

@@ -2,7 +2,7 @@ import { mkdirSync, mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { dirname, join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { cgroupLimitBytes } from "./process-memory.js";
+import { cgroupLimitBytes } from "./process-memory.ts";
 
 it.each([
   ["0::/pod/app/task\n", "sys/fs/cgroup", "memory.max", "max"],

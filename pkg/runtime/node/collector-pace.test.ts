@@ -1,6 +1,6 @@
 import { execFileSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { bundleProgram } from "../../../test/harness/bundle-program.js";
+import { bundleProgram } from "../../../test/harness/bundle-program.ts";
 
 const MIB = 1024 * 1024;
 

@@ -3,10 +3,10 @@
  * that a stream of large values would start a major collection for each megabyte. While such a stream
  * lasts, and the process has memory to spare, the heaps may therefore grow further.
  */
-import { renewHeapLimit } from "./garbage-collection.js";
-import { anonymousBytes } from "./process-memory.js";
-import { setHeapGrowth } from "./thread-limits.js";
-import { enableThreadSignals, onSignal, raiseSignal } from "./thread-signals.js";
+import { renewHeapLimit } from "./garbage-collection.ts";
+import { anonymousBytes } from "./process-memory.ts";
+import { setHeapGrowth } from "./thread-limits.ts";
+import { enableThreadSignals, onSignal, raiseSignal } from "./thread-signals.ts";
 
 const POLL_MS = 100;
 /** A stream ends after this many polls without a report. */

@@ -1,5 +1,5 @@
-import { collectIfTight } from "./garbage-collection.js";
-import { trimAllocator } from "./trim-allocator.js";
+import { collectIfTight } from "./garbage-collection.ts";
+import { trimAllocator } from "./trim-allocator.ts";
 
 /** The copies that logging and applying make of a large value, in JavaScript and in SQLite. */
 const COMMAND_COPIES = 10;

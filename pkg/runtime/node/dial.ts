@@ -1,10 +1,10 @@
 import { connect, isIP, type Socket } from "node:net";
 import * as tls from "node:tls";
-import type { Address, ConnectOptions, Stream, TlsOptions } from "../network.js";
-import { sharedLookup } from "./shared-lookup.js";
-import { BUFFER_BYTES, SocketStream } from "./stream.js";
-import { codeOf, connectionReason, systemError } from "./system-error.js";
-import { credentials } from "./tls-credentials.js";
+import type { Address, ConnectOptions, Stream, TlsOptions } from "../network.ts";
+import { sharedLookup } from "./shared-lookup.ts";
+import { BUFFER_BYTES, SocketStream } from "./stream.ts";
+import { codeOf, connectionReason, systemError } from "./system-error.ts";
+import { credentials } from "./tls-credentials.ts";
 
 /**
  * TCP retransmits a lost SYN after 1 s and then backs off, which would delay recovery from a

@@ -1,10 +1,10 @@
 import { readFileSync, readlinkSync, rmSync, writeFileSync } from "node:fs";
 import { hostname } from "node:os";
 import { resolve } from "node:path";
-import { isNoSpace } from "../../base/index.js";
-import type { FileLock } from "../file-system.js";
-import { takeKernelLock } from "./kernel-lock.js";
-import { hasCode, systemError } from "./system-error.js";
+import { isNoSpace } from "../../base/index.ts";
+import type { FileLock } from "../file-system.ts";
+import { takeKernelLock } from "./kernel-lock.ts";
+import { hasCode, systemError } from "./system-error.ts";
 
 /**
  * The process that holds the lock. Its start time and the machine's boot id distinguish it from a

@@ -11,7 +11,7 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { nodeFileSystem } from "./file-system.js";
+import { nodeFileSystem } from "./file-system.ts";
 
 const fs = nodeFileSystem();
 const code = (value: string) => expect.objectContaining({ code: value });

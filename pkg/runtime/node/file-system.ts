@@ -13,13 +13,13 @@ import {
   writeSync,
 } from "node:fs";
 import { dirname, resolve } from "node:path";
-import type { File, FileSystem } from "../file-system.js";
-import { countWrite } from "./bulk-writes.js";
-import { takeFileLock } from "./file-lock.js";
-import { syncDirectory } from "./sync-path.js";
-import { SyncedDescriptor } from "./synced-descriptor.js";
-import { hasCode, systemError } from "./system-error.js";
-import { freeBytes } from "./volume.js";
+import type { File, FileSystem } from "../file-system.ts";
+import { countWrite } from "./bulk-writes.ts";
+import { takeFileLock } from "./file-lock.ts";
+import { syncDirectory } from "./sync-path.ts";
+import { SyncedDescriptor } from "./synced-descriptor.ts";
+import { hasCode, systemError } from "./system-error.ts";
+import { freeBytes } from "./volume.ts";
 
 const FLAGS = { read: "r", write: "r+", create: "wx+" } as const;
 

@@ -6,9 +6,9 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { setFlagsFromString } from "node:v8";
 import { runInNewContext } from "node:vm";
 import { isMainThread } from "node:worker_threads";
-import { ROOM_UP_TO } from "../../base/memory-plan.js";
-import { anonymousBytes, processMemoryPlan } from "./process-memory.js";
-import { onSignal, raiseSignal, sharedCounters, timesRaised } from "./thread-signals.js";
+import { ROOM_UP_TO } from "../../base/memory-plan.ts";
+import { anonymousBytes, processMemoryPlan } from "./process-memory.ts";
+import { onSignal, raiseSignal, sharedCounters, timesRaised } from "./thread-signals.ts";
 
 const ARENA_BYTES = 64 * 1024 * 1024;
 const BLOCK_BYTES = 4 * 1024 * 1024;

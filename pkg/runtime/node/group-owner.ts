@@ -1,6 +1,6 @@
 /** A process of a `ProcessGroup` finds the process that signals it. */
 
-import { ownStatus, statusOf } from "./processes.js";
+import { ownStatus, statusOf } from "./processes.ts";
 
 export const OWNER_VARIABLE = "NORNIC_PROCESS_OWNER";
 

@@ -2,7 +2,7 @@
 
 import { writeSync } from "node:fs";
 import { constants } from "node:os";
-import { printableText } from "../../base/printable.js";
+import { printableText } from "../../base/printable.ts";
 
 /** The signals that end a process without a handler, except for those of faults and the profiler. */
 const ENDING_SIGNALS: readonly NodeJS.Signals[] = [

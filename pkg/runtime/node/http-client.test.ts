@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer, type RequestListener, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import type { HttpRequest } from "../http-client.js";
-import { nodeHttpClient } from "./http-client.js";
+import type { HttpRequest } from "../http-client.ts";
+import { nodeHttpClient } from "./http-client.ts";
 
 const client = nodeHttpClient();
 const servers: Server[] = [];

@@ -1,8 +1,8 @@
-import * as http from "node:http";
-import * as https from "node:https";
-import type { HttpClient, HttpRequest, HttpResponse } from "../http-client.js";
-import { sharedLookup } from "./shared-lookup.js";
-import { credentials } from "./tls-credentials.js";
+import http from "node:http";
+import https from "node:https";
+import type { HttpClient, HttpRequest, HttpResponse } from "../http-client.ts";
+import { sharedLookup } from "./shared-lookup.ts";
+import { credentials } from "./tls-credentials.ts";
 
 const IDLE_SOCKETS_MAX = 8;
 

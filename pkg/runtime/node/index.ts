@@ -1,7 +1,7 @@
-export { nodeFileSystem } from "./file-system.js";
-export { nodeHttpClient } from "./http-client.js";
-export { prometheusMetrics } from "./metrics.js";
-export { nodeNetwork } from "./network.js";
-export { systemRandom } from "./random.js";
-export { systemClock, systemTimers } from "./time.js";
-export { freeBytes } from "./volume.js";
+export { nodeFileSystem } from "./file-system.ts";
+export { nodeHttpClient } from "./http-client.ts";
+export { prometheusMetrics } from "./metrics.ts";
+export { nodeNetwork } from "./network.ts";
+export { systemRandom } from "./random.ts";
+export { systemClock, systemTimers } from "./time.ts";
+export { freeBytes } from "./volume.ts";

@@ -1,9 +1,9 @@
 import { accessSync, closeSync, constants, openSync } from "node:fs";
 import Database from "better-sqlite3";
-import { messageOf } from "../../base/message-of.js";
-import type { FileLock } from "../file-system.js";
-import { checkSqliteBinary } from "./sqlite.js";
-import { codeOf, hasCode, systemError } from "./system-error.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { FileLock } from "../file-system.ts";
+import { checkSqliteBinary } from "./sqlite.ts";
+import { codeOf, hasCode, systemError } from "./system-error.ts";
 
 /**
  * Takes a POSIX lock on the empty file at `path`. The kernel releases it when the process dies, and

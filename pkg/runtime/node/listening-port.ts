@@ -1,7 +1,7 @@
 import { open, readdir, readFile, readlink } from "node:fs/promises";
 import { connect } from "node:net";
 import { endianness } from "node:os";
-import { codeOf } from "./system-error.js";
+import { codeOf } from "./system-error.ts";
 
 const LISTEN = "0A";
 /** A row with the flag of a listener, up to its inode. */

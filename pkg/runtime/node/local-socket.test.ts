@@ -2,7 +2,7 @@ import { cpSync, mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } f
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { connectLocal, listenLocal } from "./local-socket.js";
+import { connectLocal, listenLocal } from "./local-socket.ts";
 
 it("ignores a copied record of a socket, and one whose directory has another owner", async () => {
   const root = mkdtempSync(path.join(tmpdir(), "socket-"));

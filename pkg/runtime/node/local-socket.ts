@@ -18,10 +18,10 @@ import {
 import { connect, createServer, type OnReadOpts, type Socket } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { messageOf } from "../../base/message-of.js";
-import { canonicalPath } from "./canonical-path.js";
-import { removeSpecialFile } from "./remove-special-file.js";
-import { codeOf, systemError } from "./system-error.js";
+import { messageOf } from "../../base/message-of.ts";
+import { canonicalPath } from "./canonical-path.ts";
+import { removeSpecialFile } from "./remove-special-file.ts";
+import { codeOf, systemError } from "./system-error.ts";
 
 /** The limit of `sun_path` on macOS. Node.js truncates a longer path without an error. */
 const PATH_BYTES_MAX = 103;

@@ -1,6 +1,6 @@
 import { pino } from "pino";
-import { printable, printableJson } from "../../base/printable.js";
-import type { LogFields, Logger, LogLevel } from "../logger.js";
+import { printable, printableJson } from "../../base/printable.ts";
+import type { LogFields, Logger, LogLevel } from "../logger.ts";
 
 /** Receives one complete log line per call. */
 export interface LogDestination {

@@ -1,6 +1,6 @@
 import * as prom from "prom-client";
-import { invariant } from "../../base/index.js";
-import type { Counter, Gauge, Histogram, Labels, Metrics } from "../metrics.js";
+import { invariant } from "../../base/index.ts";
+import type { Counter, Gauge, Histogram, Labels, Metrics } from "../metrics.ts";
 
 /** One thread's metrics as plain data, sent to the thread that serves scrapes. */
 type PromJson = prom.MetricObjectWithValues<prom.MetricValue<string>>[];

@@ -4,9 +4,9 @@ import { once } from "node:events";
 import { connect, type LookupFunction } from "node:net";
 import { generate } from "selfsigned";
 import { afterEach, beforeAll, describe, expect, test, vi } from "vitest";
-import type { Listener, Stream, TlsOptions } from "../network.js";
-import { nodeNetwork } from "./network.js";
-import { alternativeNames } from "./peer-names.js";
+import type { Listener, Stream, TlsOptions } from "../network.ts";
+import { nodeNetwork } from "./network.ts";
+import { alternativeNames } from "./peer-names.ts";
 
 const network = nodeNetwork();
 const local = { host: "127.0.0.1", port: 0 };

@@ -1,10 +1,10 @@
 import { createServer, type Server, type Socket } from "node:net";
 import * as tls from "node:tls";
-import type { Address, Listener, ListenOptions, Network, Stream, TlsOptions } from "../network.js";
-import { dial } from "./dial.js";
-import { BUFFER_BYTES, remoteOf, SocketStream } from "./stream.js";
-import { codeOf, systemError } from "./system-error.js";
-import { credentials } from "./tls-credentials.js";
+import type { Address, Listener, ListenOptions, Network, Stream, TlsOptions } from "../network.ts";
+import { dial } from "./dial.ts";
+import { BUFFER_BYTES, remoteOf, SocketStream } from "./stream.ts";
+import { codeOf, systemError } from "./system-error.ts";
+import { credentials } from "./tls-credentials.ts";
 
 /** TCP, optionally with TLS. */
 export function nodeNetwork(): Network {

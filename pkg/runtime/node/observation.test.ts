@@ -1,7 +1,7 @@
 import { describe, expect, test } from "vitest";
-import { eventLoopDelay } from "./event-loop-delay.js";
-import { pinoLogger, prettyFormat } from "./logger.js";
-import { mergeMetrics, prometheusMetrics } from "./metrics.js";
+import { eventLoopDelay } from "./event-loop-delay.ts";
+import { pinoLogger, prettyFormat } from "./logger.ts";
+import { mergeMetrics, prometheusMetrics } from "./metrics.ts";
 
 function capture(format?: (line: string) => string) {
   const lines: string[] = [];

@@ -4,7 +4,7 @@ import { type ChildProcess, spawn } from "node:child_process";
 import { randomUUID } from "node:crypto";
 import type { Writable } from "node:stream";
 import { setTimeout as sleep } from "node:timers/promises";
-import { OWNER_VARIABLE } from "./group-owner.js";
+import { OWNER_VARIABLE } from "./group-owner.ts";
 import {
   hasInEnvironment,
   isInForeground,
@@ -12,8 +12,8 @@ import {
   ownStatus,
   type ProcessStatus,
   sendSignal,
-} from "./processes.js";
-import { applicationBelow, isStoppedByParent } from "./signal-recipients.js";
+} from "./processes.ts";
+import { applicationBelow, isStoppedByParent } from "./signal-recipients.ts";
 
 const POLL_MS = 25;
 /** A killed process runs no further code, but one in uninterruptible I/O can linger. */

@@ -2,8 +2,8 @@ import { readFileSync } from "node:fs";
 import { totalmem } from "node:os";
 import { dirname, join } from "node:path";
 import { getEnvironmentData, setEnvironmentData } from "node:worker_threads";
-import type { MemoryPlan } from "../../base/memory-plan.js";
-import { enableThreadSignals } from "./thread-signals.js";
+import type { MemoryPlan } from "../../base/memory-plan.ts";
+import { enableThreadSignals } from "./thread-signals.ts";
 
 const PLAN_KEY = "nornic-replication:memory-plan";
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { systemRandom } from "./random.js";
+import { systemRandom } from "./random.ts";
 
 it.each([0, 1, 3, 12, 128, 129, 5000])("returns %i bytes that vary at every position", (count) => {
   const draws = Array.from({ length: 20 }, () => systemRandom.bytes(count));

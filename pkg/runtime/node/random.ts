@@ -1,6 +1,6 @@
 import { randomBytes, randomFillSync } from "node:crypto";
-import { invariant } from "../../base/index.js";
-import type { Random } from "../random.js";
+import { invariant } from "../../base/index.ts";
+import type { Random } from "../random.ts";
 
 const WORDS = 2 ** 32;
 /**

@@ -1,5 +1,5 @@
 import { unlinkSync } from "node:fs";
-import { hasCode } from "./system-error.js";
+import { hasCode } from "./system-error.ts";
 
 /**
  * Removes a pipe or a socket, if it exists. `rmSync` would call `lstat` on it, after which the next

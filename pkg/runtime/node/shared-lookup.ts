@@ -1,6 +1,6 @@
 import dns from "node:dns";
 import type { LookupFunction } from "node:net";
-import { poolMonitor } from "./pool-monitor.js";
+import { poolMonitor } from "./pool-monitor.ts";
 
 type Result = Parameters<Parameters<LookupFunction>[2]>;
 

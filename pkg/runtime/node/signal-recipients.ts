@@ -1,6 +1,6 @@
 /** Which processes of a command receive a signal, so that the application gets it exactly once. */
 
-import { hasHandler, kindOf, type ProcessStatus } from "./processes.js";
+import { hasHandler, kindOf, type ProcessStatus } from "./processes.ts";
 
 /**
  * The application below `pid`, for a signal such as SIGHUP. Shells and package managers die of such a

@@ -1,8 +1,8 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { requires, skipUnless } from "../../../test/harness/prerequisites.js";
-import { peerOwner } from "./socket-owner.js";
+import { requires, skipUnless } from "../../../test/harness/prerequisites.ts";
+import { peerOwner } from "./socket-owner.ts";
 
 async function listen(host: string) {
   const server = createServer({ allowHalfOpen: true });

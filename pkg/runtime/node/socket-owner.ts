@@ -2,8 +2,8 @@ import { closeSync, openSync, readFileSync, readSync } from "node:fs";
 import { isIPv4, type Socket } from "node:net";
 import { endianness } from "node:os";
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { PeerUser } from "../network.js";
-import { codeOf } from "./system-error.js";
+import type { PeerUser } from "../network.ts";
+import { codeOf } from "./system-error.ts";
 
 /** A user id; `absent` if no process holds the socket; `unknown` if the system does not tell. */
 type SocketOwner = number | "absent" | "unknown";

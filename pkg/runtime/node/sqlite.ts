@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
-import { isSupportedNode, NODE_MIN } from "./node-version.js";
-import { systemError } from "./system-error.js";
+import { isSupportedNode, NODE_MIN } from "./node-version.ts";
+import { systemError } from "./system-error.ts";
 
 let isChecked = false;
 

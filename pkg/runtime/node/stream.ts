@@ -1,9 +1,9 @@
 import type { Socket } from "node:net";
 import { TLSSocket } from "node:tls";
-import { invariant } from "../../base/index.js";
-import type { PeerUser, Stream, StreamHandlers } from "../network.js";
-import { peerNames } from "./peer-names.js";
-import { peerUser } from "./socket-owner.js";
+import { invariant } from "../../base/index.ts";
+import type { PeerUser, Stream, StreamHandlers } from "../network.ts";
+import { peerNames } from "./peer-names.ts";
+import { peerUser } from "./socket-owner.ts";
 
 /** Bytes that a socket buffers before `write` returns false. */
 export const BUFFER_BYTES = 256 * 1024;

@@ -1,6 +1,6 @@
 import { closeSync, fsyncSync, openSync } from "node:fs";
-import { SyncedDescriptor } from "./synced-descriptor.js";
-import { codeOf, systemError } from "./system-error.js";
+import { SyncedDescriptor } from "./synced-descriptor.ts";
+import { codeOf, systemError } from "./system-error.ts";
 
 /**
  * Node.js cannot fsync a directory on Windows. That is safe, because NTFS journals changes to

@@ -1,6 +1,6 @@
 import * as fs from "node:fs";
-import { poolMonitor } from "./pool-monitor.js";
-import { type SyncCall, syncInThread } from "./sync-threads.js";
+import { poolMonitor } from "./pool-monitor.ts";
+import { type SyncCall, syncInThread } from "./sync-threads.ts";
 
 let pendingCalls = 0;
 

@@ -1,4 +1,4 @@
-import { isError } from "../../base/built-ins.js";
+import { isError } from "../../base/built-ins.ts";
 
 /** Creates an error with a `code`, like Node's system errors. */
 export function systemError(code: string, message: string, cause?: unknown): Error {

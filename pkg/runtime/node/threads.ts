@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { Worker, type WorkerOptions } from "node:worker_threads";
-import { processMemoryPlan } from "./process-memory.js";
-import { systemError } from "./system-error.js";
+import { processMemoryPlan } from "./process-memory.ts";
+import { systemError } from "./system-error.ts";
 
 /**
  * Locates a worker script, `<name>.js` next to the calling module.

@@ -1,6 +1,6 @@
 import { describe, expect, test, vi } from "vitest";
-import { systemRandom } from "./random.js";
-import { systemClock, systemTimers } from "./time.js";
+import { systemRandom } from "./random.ts";
+import { systemClock, systemTimers } from "./time.ts";
 
 describe("systemTimers", () => {
   test("RT-1 a timer does not fire before its delay, nor after it was cancelled", async () => {
@@ -17,7 +17,7 @@ describe("systemTimers", () => {
     vi.useFakeTimers();
     try {
       // The module captures the timers when it is loaded, so load a second instance.
-      const { systemTimers } = await import("./time.js?fake");
+      const { systemTimers } = await import("./time.ts?fake");
       let fired = 0;
       systemTimers.after(2 ** 31 + 5000, () => {
         fired += 1;

@@ -1,4 +1,4 @@
-import type { Cancel, Clock, Timers } from "../time.js";
+import type { Cancel, Clock, Timers } from "../time.ts";
 
 /** The maximum delay of `setTimeout`; a longer one fires after 1 ms (FC-184). */
 const NODE_DELAY_MS_MAX = 2 ** 31 - 1;

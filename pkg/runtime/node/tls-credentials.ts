@@ -1,5 +1,5 @@
 import type { SecureContextOptions } from "node:tls";
-import type { TlsOptions } from "../network.js";
+import type { TlsOptions } from "../network.ts";
 
 export function credentials(options: TlsOptions): SecureContextOptions {
   return {

@@ -1,7 +1,7 @@
 import { execFileSync } from "node:child_process";
 import { tmpdir } from "node:os";
 import { describe, expect, test } from "vitest";
-import { freeBytes, obstacleAmong, volumeBytes } from "./volume.js";
+import { freeBytes, obstacleAmong, volumeBytes } from "./volume.ts";
 
 const MOUNTS = `22 1 8:1 / / rw,relatime shared:1 - ext4 /dev/sda1 rw
 30 22 0:40 / /mnt/shared rw - nfs4 server:/export rw,vers=4.2,local_lock=none,addr=127.0.0.1

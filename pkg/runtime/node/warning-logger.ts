@@ -1,5 +1,5 @@
-import { printable, printableJson } from "../../base/printable.js";
-import type { Logger } from "../index.js";
+import { printable, printableJson } from "../../base/printable.ts";
+import type { Logger } from "../index.ts";
 
 /** Warnings about the arguments and settings that the application passed. */
 const USAGE_EVENTS = [

@@ -1,6 +1,6 @@
 import { watch } from "node:fs";
-import type { Cancel } from "../time.js";
-import { repeatInBackground } from "./time.js";
+import type { Cancel } from "../time.ts";
+import { repeatInBackground } from "./time.ts";
 
 const POLL_MS = 2_000;
 

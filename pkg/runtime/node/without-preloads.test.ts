@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { withoutPreloads } from "./without-preloads.js";
+import { withoutPreloads } from "./without-preloads.ts";
 
 it("changes nothing in a process without preloads", () => {
   expect(withoutPreloads(["--expose-gc"], { NODE_OPTIONS: "--no-warnings" })).toEqual({});

@@ -1,6 +1,6 @@
-import type { Logger } from "../../runtime/index.js";
-import type { CheckedDefinition } from "../api/definition.js";
-import type { WriteFindings } from "../scan/write-checks.js";
+import type { Logger } from "../../runtime/index.ts";
+import type { CheckedDefinition } from "../api/definition.ts";
+import type { WriteFindings } from "../scan/write-checks.ts";
 
 interface Findings extends WriteFindings {
   readonly isEmpty: boolean;

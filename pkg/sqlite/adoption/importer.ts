@@ -1,13 +1,13 @@
 import { dirname } from "node:path";
-import type { FloorGate } from "../../replication/client/floor-gate.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { spaceShortage } from "../../replication/ports/disk-space.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
-import type { SqliteMachine } from "../replica/machine.js";
-import type { Sender } from "../session/sender.js";
-import { beforeImport, type ImportBody } from "../writer/import.js";
+import type { FloorGate } from "../../replication/client/floor-gate.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { spaceShortage } from "../../replication/ports/disk-space.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.ts";
+import type { SqliteMachine } from "../replica/machine.ts";
+import type { Sender } from "../session/sender.ts";
+import { beforeImport, type ImportBody } from "../writer/import.ts";
 
 /** The topic, the request and the response are a peer format. */
 const TOPIC = "sqlite import space";

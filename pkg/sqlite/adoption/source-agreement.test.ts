@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { agreeOnSource } from "./source-agreement.js";
+import { agreeOnSource } from "./source-agreement.ts";
 
 const REPORTS = {
   "?": null,

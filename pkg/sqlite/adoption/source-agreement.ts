@@ -3,7 +3,7 @@
  * member sends one until it has all reports. The log then accepts only the first adoption.
  */
 
-import type { FileAttributes } from "./guard/file-attributes.js";
+import type { FileAttributes } from "./guard/file-attributes.ts";
 
 /** What a member found when it started. This is a peer format. */
 export interface SourceReport {

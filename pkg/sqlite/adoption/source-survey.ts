@@ -1,6 +1,6 @@
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { type ErrorCode, ReplicationError } from "../../replication/errors.js";
-import type { SourceReport, SourceReports } from "./source-agreement.js";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { type ErrorCode, ReplicationError } from "../../replication/errors.ts";
+import type { SourceReport, SourceReports } from "./source-agreement.ts";
 
 /** The topic, the request and the response are a peer format. */
 const TOPIC = "sqlite source";

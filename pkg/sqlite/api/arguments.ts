@@ -1,13 +1,13 @@
 /** Checks of the arguments of a handle. They run in the caller's thread, wherever the node runs. */
 
-import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
-import { OptionChecker } from "../../replication/options/checker.js";
-import { BOOLEAN, OBJECT, oneOf } from "../../replication/options/rules.js";
-import { invalid } from "../errors.js";
-import { classifyWrite } from "../sql/classify.js";
-import { copyParams, type SqlParams } from "../values.js";
-import type { ConnectionOptions } from "./connection.js";
-import type { ExecuteOptions, QueryOptions, SqlStatement } from "./types.js";
+import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.ts";
+import { OptionChecker } from "../../replication/options/checker.ts";
+import { BOOLEAN, OBJECT, oneOf } from "../../replication/options/rules.ts";
+import { invalid } from "../errors.ts";
+import { classifyWrite } from "../sql/classify.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import type { ConnectionOptions } from "./connection.ts";
+import type { ExecuteOptions, QueryOptions, SqlStatement } from "./types.ts";
 
 const rowMode = oneOf(["object", "array"]);
 export const EXECUTE_OPTIONS = new OptionChecker<ExecuteOptions>({ ...WRITE_RULES, rowMode });

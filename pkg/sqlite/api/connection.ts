@@ -1,8 +1,8 @@
-import type { Receipt, StateReadOptions } from "../../replication/replicator.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { ConnectionState } from "../format/execution.js";
-import type { StatementResponse } from "../format/gate-protocol.js";
-import type { SqlParams, SqlValue } from "../values.js";
+import type { Receipt, StateReadOptions } from "../../replication/replicator.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import type { ConnectionState } from "../format/execution.ts";
+import type { StatementResponse } from "../format/gate-protocol.ts";
+import type { SqlParams, SqlValue } from "../values.ts";
 
 export interface Column {
   readonly name: string;

@@ -1,9 +1,9 @@
-import { isSafeCount } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { invalid, SqliteError } from "../errors.js";
-import { parseMigration } from "../sql/migration-script.js";
-import type { TransactionFunctions } from "./transactions.js";
-import type { SqliteDefinition } from "./types.js";
+import { isSafeCount } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { invalid, SqliteError } from "../errors.ts";
+import { parseMigration } from "../sql/migration-script.ts";
+import type { TransactionFunctions } from "./transactions.ts";
+import type { SqliteDefinition } from "./types.ts";
 
 export interface CheckedDefinition {
   readonly migrations: readonly string[];

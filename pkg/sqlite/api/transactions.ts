@@ -1,6 +1,6 @@
-import type { RejectionCode } from "../../state-machine/definition.js";
-import type { StatementResult } from "../format/command.js";
-import type { Row, SqlParams } from "../values.js";
+import type { RejectionCode } from "../../state-machine/definition.ts";
+import type { StatementResult } from "../format/command.ts";
+import type { Row, SqlParams } from "../values.ts";
 
 /** What a transaction function may use. A statement that fails is rolled back, and throws. */
 export interface Transaction {

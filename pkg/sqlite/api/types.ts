@@ -1,12 +1,12 @@
-import type { Receipt } from "../../replication/index.js";
-import type { StateReadOptions } from "../../replication/replicator.js";
-import type { NodeHandle, ReadyOptions } from "../../state-machine/node-handle.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.js";
-import type { StatementResult } from "../format/command.js";
-import type { Row, SqlParams } from "../values.js";
-import type { ConnectionSource, TransactionMode } from "./connection.js";
-import type { Transaction, TransactionFunctions } from "./transactions.js";
+import type { Receipt } from "../../replication/index.ts";
+import type { StateReadOptions } from "../../replication/replicator.ts";
+import type { NodeHandle, ReadyOptions } from "../../state-machine/node-handle.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.ts";
+import type { StatementResult } from "../format/command.ts";
+import type { Row, SqlParams } from "../values.ts";
+import type { ConnectionSource, TransactionMode } from "./connection.ts";
+import type { Transaction, TransactionFunctions } from "./transactions.ts";
 
 /** What an application adds to its database. It must be the same on all nodes of one release. */
 export interface SqliteDefinition<Functions extends TransactionFunctions = TransactionFunctions> {

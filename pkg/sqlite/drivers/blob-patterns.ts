@@ -1,14 +1,14 @@
 /** LIKE and GLOB on blobs, for every driver except better-sqlite3; see `sql/blob-patterns.ts`. */
 
-import { notReplicable, sqliteCodeOf } from "../errors.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { type DeclaredColumn, matchBlobsAsText, tablesOfPatterns } from "../sql/blob-patterns.js";
-import { tokenize } from "../sql/tokens.js";
-import type { DriverConnection } from "./connection.js";
-import { type Plan, planOf } from "./plan.js";
-import type { Steps } from "./protocol.js";
-import type { ReplicaFile } from "./replica-file.js";
-import { type Callers, findCallers, reachedBy } from "./schema-callers.js";
+import { notReplicable, sqliteCodeOf } from "../errors.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { type DeclaredColumn, matchBlobsAsText, tablesOfPatterns } from "../sql/blob-patterns.ts";
+import { tokenize } from "../sql/tokens.ts";
+import type { DriverConnection } from "./connection.ts";
+import { type Plan, planOf } from "./plan.ts";
+import type { Steps } from "./protocol.ts";
+import type { ReplicaFile } from "./replica-file.ts";
+import { type Callers, findCallers, reachedBy } from "./schema-callers.ts";
 
 /** The handles of a file share this, because a client may open one for each transaction. */
 const schemas = new WeakMap<ReplicaFile, Callers & { readonly version: unknown }>();

@@ -1,32 +1,32 @@
-import { systemClock } from "../../runtime/node/time.js";
-import type { ConnectionResult } from "../api/connection.js";
-import { SqliteError } from "../errors.js";
-import { type ColumnDefinition, type Statement, withWritableSchema } from "../file/connection.js";
-import { ownTimeZone } from "../file/time-zone.js";
-import { unwrap } from "../remote/protocol.js";
-import { NO_RESULT } from "../session/results.js";
-import { bindValues } from "../sql/parameters.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import { findTableUse } from "../sql/table-uses.js";
-import { hasWritingCall } from "../sql/writing-call.js";
-import type { SqlParam } from "../values.js";
-import { vacuumInto } from "./copies.js";
-import { DRIVER_LIMITS } from "./limits.js";
-import { LocalReader } from "./local-reader.js";
-import type { DriverNode, NodeOf } from "./node.js";
-import { OwnFunctions, onlyInLocalReads } from "./own-functions.js";
-import { DirectStatements } from "./pipe/direct-statements.js";
-import type { Plan } from "./plan.js";
+import { systemClock } from "../../runtime/node/time.ts";
+import type { ConnectionResult } from "../api/connection.ts";
+import { SqliteError } from "../errors.ts";
+import { type ColumnDefinition, type Statement, withWritableSchema } from "../file/connection.ts";
+import { ownTimeZone } from "../file/time-zone.ts";
+import { unwrap } from "../remote/protocol.ts";
+import { NO_RESULT } from "../session/results.ts";
+import { bindValues } from "../sql/parameters.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import { findTableUse } from "../sql/table-uses.ts";
+import { hasWritingCall } from "../sql/writing-call.ts";
+import type { SqlParam } from "../values.ts";
+import { vacuumInto } from "./copies.ts";
+import { DRIVER_LIMITS } from "./limits.ts";
+import { LocalReader } from "./local-reader.ts";
+import type { DriverNode, NodeOf } from "./node.ts";
+import { OwnFunctions, onlyInLocalReads } from "./own-functions.ts";
+import { DirectStatements } from "./pipe/direct-statements.ts";
+import type { Plan } from "./plan.ts";
 import {
   call,
   type HandleOptions,
   type SessionResponse,
   type SessionState,
   type Steps,
-} from "./protocol.js";
-import { mayCommit, routeOf } from "./route.js";
-import { compileWithoutSchema } from "./scratch.js";
-import { nativeArguments } from "./values.js";
+} from "./protocol.ts";
+import { mayCommit, routeOf } from "./route.ts";
+import { compileWithoutSchema } from "./scratch.ts";
+import { nativeArguments } from "./values.ts";
 
 export type Compiled = Pick<Statement, "reader" | "readonly" | "columns">;
 

@@ -1,13 +1,13 @@
 /** Copies of the database as plain SQLite files, without the node's own tables. */
 
 import { statSync } from "node:fs";
-import { notReplicable, SqliteError } from "../errors.js";
-import { type Connection, connect, NativeDatabase, withConnection } from "../file/connection.js";
-import { dropInternalTables } from "../file/metadata.js";
-import type { LocalReader } from "./local-reader.js";
-import type { DriverNode, NodeOf } from "./node.js";
-import type { Steps } from "./protocol.js";
-import { fileReplaced } from "./replica-file.js";
+import { notReplicable, SqliteError } from "../errors.ts";
+import { type Connection, connect, NativeDatabase, withConnection } from "../file/connection.ts";
+import { dropInternalTables } from "../file/metadata.ts";
+import type { LocalReader } from "./local-reader.ts";
+import type { DriverNode, NodeOf } from "./node.ts";
+import type { Steps } from "./protocol.ts";
+import { fileReplaced } from "./replica-file.ts";
 
 /** The two header bytes that are 2 in WAL mode, in which SQLite cannot open an image in memory. */
 const FORMAT_VERSIONS = [18, 20] as const;

@@ -1,7 +1,7 @@
-import { messageOf } from "../../base/message-of.js";
-import { isDiskRefusal } from "../../replication/core/disk-conditions.js";
-import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
-import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
+import { messageOf } from "../../base/message-of.ts";
+import { isDiskRefusal } from "../../replication/core/disk-conditions.ts";
+import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.ts";
+import { fromRejection, SqliteError, sqliteCodeOf } from "../errors.ts";
 
 /** An error in SQLite's terms, from which each driver builds its own. */
 export interface DriverFailure {

@@ -1,9 +1,9 @@
-import { notReplicable } from "../errors.js";
-import { type Connection, connect, type Statement } from "../file/connection.js";
-import { readMetadata } from "../file/metadata.js";
-import { LOCAL_RULES } from "../format/local-rules.js";
-import { NEW_STATE } from "./protocol.js";
-import { fileReplaced, type ReplicaFile } from "./replica-file.js";
+import { notReplicable } from "../errors.ts";
+import { type Connection, connect, type Statement } from "../file/connection.ts";
+import { readMetadata } from "../file/metadata.ts";
+import { LOCAL_RULES } from "../format/local-rules.ts";
+import { NEW_STATE } from "./protocol.ts";
+import { fileReplaced, type ReplicaFile } from "./replica-file.ts";
 
 /** A handle's read-only connection in the application's thread. Use it while the file is held. */
 export class LocalReader {

@@ -1,10 +1,10 @@
-import type { NodeClient } from "../remote/node-client.js";
-import { DRIVERS, NO_RESPONSE, type Response } from "../remote/protocol.js";
-import { pipeFiles } from "../writer/pipe/messages.js";
-import { DRIVER_LIMITS } from "./limits.js";
-import { PipeClient } from "./pipe/pipe-client.js";
-import { callThrough, tellThrough } from "./pipe/session-pipe.js";
-import type { DriverCall, PipeTarget } from "./protocol.js";
+import type { NodeClient } from "../remote/node-client.ts";
+import { DRIVERS, NO_RESPONSE, type Response } from "../remote/protocol.ts";
+import { pipeFiles } from "../writer/pipe/messages.ts";
+import { DRIVER_LIMITS } from "./limits.ts";
+import { PipeClient } from "./pipe/pipe-client.ts";
+import { callThrough, tellThrough } from "./pipe/session-pipe.ts";
+import type { DriverCall, PipeTarget } from "./protocol.ts";
 
 export interface NodeChannelDeps {
   readonly client: NodeClient;

@@ -1,10 +1,10 @@
-import { type Response, unwrap } from "../remote/protocol.js";
-import { closedError } from "../replica/thread.js";
-import { NodeChannel, type NodeChannelDeps } from "./node-channel.js";
-import type { PipeClient } from "./pipe/pipe-client.js";
-import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.js";
-import { ReplicaFile, type ReplicaFileDeps } from "./replica-file.js";
-import { isInsideCall } from "./termination.js";
+import { type Response, unwrap } from "../remote/protocol.ts";
+import { closedError } from "../replica/thread.ts";
+import { NodeChannel, type NodeChannelDeps } from "./node-channel.ts";
+import type { PipeClient } from "./pipe/pipe-client.ts";
+import { call, type DriverCall, type HandleOptions, type Steps } from "./protocol.ts";
+import { ReplicaFile, type ReplicaFileDeps } from "./replica-file.ts";
+import { isInsideCall } from "./termination.ts";
 
 /**
  * Returns the node that replicates a file; undefined for a file of the real driver.

@@ -1,9 +1,9 @@
-import { notReplicable } from "../errors.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { type Token, tokenize } from "../sql/tokens.js";
-import type { Plan } from "./plan.js";
-import { type Callers, findCallers, reachedBy } from "./schema-callers.js";
-import { isBuiltIn } from "./scratch.js";
+import { notReplicable } from "../errors.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { type Token, tokenize } from "../sql/tokens.ts";
+import type { Plan } from "./plan.ts";
+import { type Callers, findCallers, reachedBy } from "./schema-callers.ts";
+import { isBuiltIn } from "./scratch.ts";
 
 /** The keywords that call the function of the same name. */
 const OPERATOR = /^(like|glob|regexp|match|current_(time|date|timestamp))$/;

@@ -1,21 +1,21 @@
-import { notUtcError, ownTimeZone } from "../file/time-zone.js";
-import { UTC } from "../format/time-zone.js";
-import { parseControl } from "../session/control.js";
-import { readsDataVersion } from "../session/data-version.js";
-import { ConnectionPragmas } from "../session/pragmas.js";
+import { notUtcError, ownTimeZone } from "../file/time-zone.ts";
+import { UTC } from "../format/time-zone.ts";
+import { parseControl } from "../session/control.ts";
+import { readsDataVersion } from "../session/data-version.ts";
+import { ConnectionPragmas } from "../session/pragmas.ts";
 import {
   checkLasting,
   classify,
   classifyWrite,
   firstWordOf,
   statementsOf,
-} from "../sql/classify.js";
-import { isOn } from "../sql/fixed-pragmas.js";
-import { hideInternal } from "../sql/hide-internal.js";
-import { findFileTable } from "../sql/local-state.js";
-import { type Parameters, parametersOf } from "../sql/parameters.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import { leadingWords, textOf, tokenize } from "../sql/tokens.js";
+} from "../sql/classify.ts";
+import { isOn } from "../sql/fixed-pragmas.ts";
+import { hideInternal } from "../sql/hide-internal.ts";
+import { findFileTable } from "../sql/local-state.ts";
+import { type Parameters, parametersOf } from "../sql/parameters.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import { leadingWords, textOf, tokenize } from "../sql/tokens.ts";
 
 /** What the text of a statement says about where it runs. */
 export interface Plan {

@@ -1,18 +1,18 @@
 /** The calls from a driver's handles to the node. */
 
-import type { ReadLevel } from "../../replication/replicator.js";
+import type { ReadLevel } from "../../replication/replicator.ts";
 import type {
   ConnectionResult,
   DirectAccess,
   DirectProgress,
   SavedConnection,
   SavedTransaction,
-} from "../api/connection.js";
-import type { TimeZone } from "../format/time-zone.js";
-import type { ReadPass } from "../node/reader-permit.js";
-import type { Response } from "../remote/protocol.js";
-import type { PhaseName } from "../session/connection.js";
-import type { SqlParams } from "../values.js";
+} from "../api/connection.ts";
+import type { TimeZone } from "../format/time-zone.ts";
+import type { ReadPass } from "../node/reader-permit.ts";
+import type { Response } from "../remote/protocol.ts";
+import type { PhaseName } from "../session/connection.ts";
+import type { SqlParams } from "../values.ts";
 
 export interface HandleOptions {
   readonly isReadOnly: boolean;

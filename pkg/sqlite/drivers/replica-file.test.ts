@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { ReaderPermit } from "../node/reader-permit.js";
-import { ReplicaFile } from "./replica-file.js";
+import { ReaderPermit } from "../node/reader-permit.ts";
+import { ReplicaFile } from "./replica-file.ts";
 
 /** The file of a follower. `read` returns the number of barriers that it needed. */
 function follower(isBlocking = true) {

@@ -1,8 +1,8 @@
-import type { ReadLevel } from "../../replication/index.js";
-import type { Clock } from "../../runtime/index.js";
-import { SqliteError } from "../errors.js";
-import { LocalReads, type NodeView } from "../remote/local-reads.js";
-import { call, type Steps } from "./protocol.js";
+import type { ReadLevel } from "../../replication/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { SqliteError } from "../errors.ts";
+import { LocalReads, type NodeView } from "../remote/local-reads.ts";
+import { call, type Steps } from "./protocol.ts";
 
 export interface ReplicaFileDeps {
   readonly path: string;

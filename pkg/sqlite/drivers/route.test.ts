@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { planOf } from "./plan.js";
-import { NEW_STATE } from "./protocol.js";
-import { mayCommit, routeOf } from "./route.js";
+import { planOf } from "./plan.ts";
+import { NEW_STATE } from "./protocol.ts";
+import { mayCommit, routeOf } from "./route.ts";
 
 it.each([
   ["VACUUM INTO 'copy.db'", "none", {}, "copy"],

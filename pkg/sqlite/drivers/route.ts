@@ -1,7 +1,7 @@
-import { parseControl } from "../session/control.js";
-import { hasWritingCall } from "../sql/writing-call.js";
-import { isConditional, type Plan } from "./plan.js";
-import type { SessionState } from "./protocol.js";
+import { parseControl } from "../session/control.ts";
+import { hasWritingCall } from "../sql/writing-call.ts";
+import { isConditional, type Plan } from "./plan.ts";
+import type { SessionState } from "./protocol.ts";
 
 export type Route = "copy" | "refuse" | "ignore" | "check" | "end" | "file" | "snapshot" | "node";
 

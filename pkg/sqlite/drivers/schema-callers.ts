@@ -1,5 +1,5 @@
-import { type Connection, selectAll } from "../file/connection.js";
-import { type Token, tokenize } from "../sql/tokens.js";
+import { type Connection, selectAll } from "../file/connection.ts";
+import { type Token, tokenize } from "../sql/tokens.ts";
 
 const OBJECTS =
   "SELECT type, name, tbl_name AS owner, sql FROM sqlite_schema WHERE sql IS NOT NULL";

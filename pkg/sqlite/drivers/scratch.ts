@@ -6,10 +6,10 @@ import {
   NativeDatabase,
   type Statement,
   selectColumn,
-} from "../file/connection.js";
-import { replaceParameters } from "../sql/parameters.js";
-import type { SqlParam } from "../values.js";
-import type { Plan } from "./plan.js";
+} from "../file/connection.ts";
+import { replaceParameters } from "../sql/parameters.ts";
+import type { SqlParam } from "../values.ts";
+import type { Plan } from "./plan.ts";
 
 let connection: Connection | undefined;
 let builtIns: ReadonlySet<string> | undefined;

@@ -1,8 +1,8 @@
 /** Converts values between the forms of a connection and of better-sqlite3. */
 
-import type { ConnectionResult } from "../api/connection.js";
-import type { Parameters } from "../sql/parameters.js";
-import { copyBlob, isPlainObject, type Row, type SqlParam, type SqlValue } from "../values.js";
+import type { ConnectionResult } from "../api/connection.ts";
+import type { Parameters } from "../sql/parameters.ts";
+import { copyBlob, isPlainObject, type Row, type SqlParam, type SqlValue } from "../values.ts";
 
 /** Copies the bytes, which the application may change before they are used. */
 export function copyBytes({ buffer, byteOffset, byteLength }: ArrayBufferView): Uint8Array {

@@ -1,8 +1,8 @@
 /** Queries about the application's schema. */
 
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
-import { type Connection, selectAll, selectColumn } from "./connection.js";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName, tokenize } from "../sql/tokens.ts";
+import { type Connection, selectAll, selectColumn } from "./connection.ts";
 
 export const ROWID_MAX = "9223372036854775807";
 

@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
-import { checkSqliteBinary } from "../../runtime/node/sqlite.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { regexp } from "./regexp.js";
+import { checkSqliteBinary } from "../../runtime/node/sqlite.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { regexp } from "./regexp.ts";
 
 export { Database as NativeDatabase };
 export type ColumnDefinition = Database.ColumnDefinition;

@@ -1,8 +1,8 @@
 /** The tables of the replica that hold an application's files. They exist from the first such entry. */
 
 import { crc32 } from "node:zlib";
-import { StateMachineError } from "../../replication/ports/state-machine.js";
-import { ContentCheck, chunkCount, hashOf } from "../format/file-digest.js";
+import { StateMachineError } from "../../replication/ports/state-machine.ts";
+import { ContentCheck, chunkCount, hashOf } from "../format/file-digest.ts";
 import {
   CHECKSUMS_LEVEL,
   CUTS_LEVEL,
@@ -16,10 +16,10 @@ import {
   NO_FILES,
   nameOf,
   pathBelow,
-} from "../format/files.js";
-import type { FILE_TABLE_PREFIX } from "../sql/local-state.js";
-import type { Connection, Statement } from "./connection.js";
-import type { Metadata } from "./metadata.js";
+} from "../format/files.ts";
+import type { FILE_TABLE_PREFIX } from "../sql/local-state.ts";
+import type { Connection, Statement } from "./connection.ts";
+import type { Metadata } from "./metadata.ts";
 
 export interface FileTable {
   /** FS-8: the SQL guard refuses every name with this prefix. */

@@ -5,12 +5,12 @@
 
 import * as fs from "node:fs";
 import { dirname, join } from "node:path";
-import { isNoSpace } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { syncDirectoryNow } from "../../runtime/node/sync-path.js";
-import { SqliteError, sqliteCodeOf } from "../errors.js";
+import { isNoSpace } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { syncDirectoryNow } from "../../runtime/node/sync-path.ts";
+import { SqliteError, sqliteCodeOf } from "../errors.ts";
 
 const TEMPORARY_PREFIX = "temporary-";
 const PROBE_BYTES = 1024 * 1024;

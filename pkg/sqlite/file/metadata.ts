@@ -1,15 +1,15 @@
 /** The internal tables. They are in the application's file, so that both commit together. */
 
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { VersionedFormat } from "../../state-machine/versions.js";
-import type { ClientFlags } from "../format/client-flags.js";
-import type { FileTotals } from "../format/files.js";
-import type { ServedList } from "../format/served-list.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
-import { type Connection, selectColumn } from "./connection.js";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { LEVEL_NEWEST } from "../../replication/ports/format-level.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { VersionedFormat } from "../../state-machine/versions.ts";
+import type { ClientFlags } from "../format/client-flags.ts";
+import type { FileTotals } from "../format/files.ts";
+import type { ServedList } from "../format/served-list.ts";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { type Connection, selectColumn } from "./connection.ts";
 
 const LAYOUT = 1;
 const FIRST_LEVEL = 8;

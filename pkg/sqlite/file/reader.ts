@@ -1,10 +1,10 @@
-import { ReplicationError } from "../../replication/errors.js";
-import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.js";
-import { classify } from "../sql/classify.js";
-import { hideInternal } from "../sql/hide-internal.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import { checkParams, narrow, type Row, type SqlParams } from "../values.js";
-import { type Connection, connect, type Statement } from "./connection.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.ts";
+import { classify } from "../sql/classify.ts";
+import { hideInternal } from "../sql/hide-internal.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import { checkParams, narrow, type Row, type SqlParams } from "../values.ts";
+import { type Connection, connect, type Statement } from "./connection.ts";
 
 /** The read-only connection of the application's thread. */
 export class Reader {

@@ -1,7 +1,7 @@
 /** SQLite leaves the function behind the REGEXP operator to the application. */
 
-import { SqliteError } from "../errors.js";
-import { StatementCache } from "../sql/statement-cache.js";
+import { SqliteError } from "../errors.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
 
 /** The first format level at which a write can use it. */
 export const REGEXP_LEVEL = 10;

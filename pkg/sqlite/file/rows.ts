@@ -1,6 +1,6 @@
-import type { PackedResult } from "../format/command.js";
-import type { SqlParams, SqlValue } from "../values.js";
-import type { Statement } from "./connection.js";
+import type { PackedResult } from "../format/command.ts";
+import type { SqlParams, SqlValue } from "../values.ts";
+import type { Statement } from "./connection.ts";
 
 /** @param checkSize - receives the size so far, and throws to end an endless result */
 export function readRows(

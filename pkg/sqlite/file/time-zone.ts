@@ -4,9 +4,9 @@
  */
 
 import { crc32 } from "node:zlib";
-import { notReplicable } from "../errors.js";
-import { type TimeZone, UTC, withTransitions } from "../format/time-zone.js";
-import { selectColumn, withConnection } from "./connection.js";
+import { notReplicable } from "../errors.ts";
+import { type TimeZone, UTC, withTransitions } from "../format/time-zone.ts";
+import { selectColumn, withConnection } from "./connection.ts";
 
 /** The first format level at which a write from a process in UTC can use these modifiers. */
 export const TIME_ZONE_LEVEL = 12;

@@ -4,9 +4,9 @@
  * These are formats.
  */
 
-import type { SqlParams } from "../values.js";
-import type { ConnectionState } from "./execution.js";
-import type { TimeZone } from "./time-zone.js";
+import type { SqlParams } from "../values.ts";
+import type { ConnectionState } from "./execution.ts";
+import type { TimeZone } from "./time-zone.ts";
 
 export interface Batch {
   /** Without savepoints and the pragmas of a connection. */

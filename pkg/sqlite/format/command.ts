@@ -6,8 +6,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import { isSafeCount } from "../../base/index.js";
-import type { Rejection } from "../errors.js";
+import { isSafeCount } from "../../base/index.ts";
+import type { Rejection } from "../errors.ts";
 import {
   narrow,
   PACKED_MARK,
@@ -17,9 +17,9 @@ import {
   type SqlValue,
   stringify,
   unpack,
-} from "../values.js";
-import type { Batch, ROLLED_BACK } from "./batch.js";
-import { type FlagChanges, isFlagChanges } from "./client-flags.js";
+} from "../values.ts";
+import type { Batch, ROLLED_BACK } from "./batch.ts";
+import { type FlagChanges, isFlagChanges } from "./client-flags.ts";
 import {
   type ConnectionState,
   type Counters,
@@ -28,10 +28,10 @@ import {
   type Execution,
   SCHEMA_RELOAD,
   type Step,
-} from "./execution.js";
-import { type FilesEntry, isFilesEntry } from "./files.js";
-import { isServedList, type ServedList } from "./served-list.js";
-import { type TimeZone, zoneByte } from "./time-zone.js";
+} from "./execution.ts";
+import { type FilesEntry, isFilesEntry } from "./files.ts";
+import { isServedList, type ServedList } from "./served-list.ts";
+import { type TimeZone, zoneByte } from "./time-zone.ts";
 
 export const SQLITE_COMMAND = 129;
 export const SEED_BYTES = 16;

@@ -6,10 +6,10 @@
  */
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { isSafeCount } from "../../base/index.js";
-import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
-import type { Rejection } from "../errors.js";
-import type { Packed, SqlParams } from "../values.js";
+import { isSafeCount } from "../../base/index.ts";
+import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.ts";
+import type { Rejection } from "../errors.ts";
+import type { Packed, SqlParams } from "../values.ts";
 
 /** The first format level with such commands, and with connections. */
 export const EXECUTE_FIRST_LEVEL = 9;

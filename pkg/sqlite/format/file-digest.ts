@@ -1,7 +1,7 @@
 /** The hashes that identify the content of an application's file. */
 
 import { createHash } from "node:crypto";
-import { chunkAt, FILE_BLOCK_BYTES, FILE_CHUNK_BYTES, type FileContent } from "./files.js";
+import { chunkAt, FILE_BLOCK_BYTES, FILE_CHUNK_BYTES, type FileContent } from "./files.ts";
 
 export const chunkCount = (size: number): number => Math.ceil(size / FILE_CHUNK_BYTES);
 

@@ -4,7 +4,7 @@
  */
 
 import { posix } from "node:path";
-import { isSafeCount } from "../../base/index.js";
+import { isSafeCount } from "../../base/index.ts";
 
 export const FILES_LEVEL = 13;
 /** Cuts, patches, and names in place of roots and paths. */

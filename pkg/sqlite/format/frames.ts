@@ -1,7 +1,7 @@
 /** The messages on a node's socket and its pipes: each follows its length in four bytes. */
 
 import type { Readable } from "node:stream";
-import type { Packed } from "../values.js";
+import type { Packed } from "../values.ts";
 
 const LENGTH_BYTES = 4;
 

@@ -1,12 +1,12 @@
 /** What a node sends to the leader's write gate. Field names are a peer format. */
 
-import type { Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Rejection } from "../errors.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { Packed } from "../values.js";
-import type { ConnectionState } from "./execution.js";
-import type { TimeZone } from "./time-zone.js";
+import type { Position } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Rejection } from "../errors.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { Packed } from "../values.ts";
+import type { ConnectionState } from "./execution.ts";
+import type { TimeZone } from "./time-zone.ts";
 
 export type BeginRequest = {
   readonly kind: "begin";

@@ -3,7 +3,7 @@
  * replace each rule with a bug, which they must detect.
  */
 
-import type { Position } from "../../base/index.js";
+import type { Position } from "../../base/index.ts";
 
 interface FileState {
   readonly position: Position;

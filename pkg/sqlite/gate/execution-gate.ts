@@ -1,21 +1,21 @@
-import { type JsonValue, type NodeId, toLogIndex } from "../../base/index.js";
-import type { WriteResult } from "../../replication/mode/tickets.js";
+import { type JsonValue, type NodeId, toLogIndex } from "../../base/index.ts";
+import type { WriteResult } from "../../replication/mode/tickets.ts";
 import type {
   GatedWrite,
   GateHost,
   WriteGate,
   WriterGateDeps,
-} from "../../replication/mode/write-gate.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { Evidence } from "../../replication/verification/core/review.js";
-import type { Cancel } from "../../runtime/index.js";
-import { packEntries, unpackEntries } from "../../state-machine/packed-entries.js";
-import { connectCalls, type Remote } from "../../threads/thread-calls.js";
-import { type GateRequest, type Grant, notLeading } from "../format/gate-protocol.js";
-import { StatementCounter } from "../statement-counter.js";
-import type { GateHandlers } from "../writer/gate-handlers.js";
-import { GATE_RULES, type GateRules } from "./core/rules.js";
-import { toleratesStall } from "./core/stall.js";
+} from "../../replication/mode/write-gate.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Evidence } from "../../replication/verification/core/review.ts";
+import type { Cancel } from "../../runtime/index.ts";
+import { packEntries, unpackEntries } from "../../state-machine/packed-entries.ts";
+import { connectCalls, type Remote } from "../../threads/thread-calls.ts";
+import { type GateRequest, type Grant, notLeading } from "../format/gate-protocol.ts";
+import { StatementCounter } from "../statement-counter.ts";
+import type { GateHandlers } from "../writer/gate-handlers.ts";
+import { GATE_RULES, type GateRules } from "./core/rules.ts";
+import { toleratesStall } from "./core/stall.ts";
 import {
   type GateEffect,
   type GateInput,
@@ -24,8 +24,8 @@ import {
   initialState,
   isIdle,
   type TimerName,
-} from "./core/state.js";
-import { stepGate } from "./core/step.js";
+} from "./core/state.ts";
+import { stepGate } from "./core/step.ts";
 
 type EffectOf<Kind> = Extract<GateEffect, { readonly kind: Kind }>;
 

@@ -3,7 +3,7 @@
  * and their precedence are therefore part of format level 8, although their advice is outdated.
  */
 
-import { notReplicable } from "../errors.js";
+import { notReplicable } from "../errors.ts";
 import {
   classifyWrite,
   isTemporary,
@@ -12,9 +12,9 @@ import {
   type StatementInfo,
   statementsOf,
   verbOf,
-} from "../sql/classify.js";
-import { INSPECTING_PRAGMAS, REPORTING_PRAGMAS, SCHEMA_PRAGMAS } from "../sql/local-state.js";
-import { leadingWords, type Token } from "../sql/tokens.js";
+} from "../sql/classify.ts";
+import { INSPECTING_PRAGMAS, REPORTING_PRAGMAS, SCHEMA_PRAGMAS } from "../sql/local-state.ts";
+import { leadingWords, type Token } from "../sql/tokens.ts";
 
 const LEVEL = 8;
 

@@ -1,18 +1,18 @@
-import type { Position } from "../../base/index.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import type { MemberResponse } from "../../replication/client/member-calls.js";
+import type { Position } from "../../base/index.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import type { MemberResponse } from "../../replication/client/member-calls.ts";
 import {
   type AcknowledgedEntry,
   type OutcomeFiles,
   type OutcomeKey,
   UNKNOWN_OUTCOME,
-} from "../../replication/outcomes/outcome-files.js";
-import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
-import type { Entry } from "../../replication/ports/index.js";
-import { type Clock, delay, type Timers } from "../../runtime/time.js";
-import { decodeEntry } from "../../state-machine/decode-entry.js";
-import { isCall, SQLITE_COMMAND } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
+} from "../../replication/outcomes/outcome-files.ts";
+import { outcomeKey } from "../../replication/outcomes/outcome-log.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import { type Clock, delay, type Timers } from "../../runtime/time.ts";
+import { decodeEntry } from "../../state-machine/decode-entry.ts";
+import { isCall, SQLITE_COMMAND } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 /** The topic, the request and the response are a peer format. */
 const TOPIC = "sqlite outcomes";

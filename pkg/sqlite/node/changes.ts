@@ -1,18 +1,18 @@
-import type { Position } from "../../base/index.js";
-import type { WatchCodec } from "../../state-machine/watchers.js";
-import type { Transaction } from "../api/transactions.js";
-import type { SqliteChange } from "../api/types.js";
-import { readMetadata } from "../file/metadata.js";
-import { ROLLED_BACK } from "../format/batch.js";
+import type { Position } from "../../base/index.ts";
+import type { WatchCodec } from "../../state-machine/watchers.ts";
+import type { Transaction } from "../api/transactions.ts";
+import type { SqliteChange } from "../api/types.ts";
+import { readMetadata } from "../file/metadata.ts";
+import { ROLLED_BACK } from "../format/batch.ts";
 import {
   decodeCommand,
   loggedStatements,
   narrowed,
   type PackedResult,
   unpackResult,
-} from "../format/command.js";
-import type { SqliteMachine } from "../replica/machine.js";
-import { parse, type SqlParams } from "../values.js";
+} from "../format/command.ts";
+import type { SqliteMachine } from "../replica/machine.ts";
+import { parse, type SqlParams } from "../values.ts";
 
 type State = Pick<Transaction, "query">;
 

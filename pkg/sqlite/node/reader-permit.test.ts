@@ -1,6 +1,6 @@
 import { expect, it, vi } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { ReaderPermit } from "./reader-permit.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { ReaderPermit } from "./reader-permit.ts";
 
 it("can be acquired only while it is issued and not in use", () => {
   const permit = new ReaderPermit();

@@ -6,8 +6,8 @@
  * new number, which tells the application that its connection is to an earlier file.
  */
 
-import type { LeaseMemory, LentGrant } from "../../replication/driver/read-lease.js";
-import { delay, type Timers } from "../../runtime/index.js";
+import type { LeaseMemory, LentGrant } from "../../replication/driver/read-lease.ts";
+import { delay, type Timers } from "../../runtime/index.ts";
 
 /** The number of the permit, negated while it is in use. */
 const PERMIT = 0;

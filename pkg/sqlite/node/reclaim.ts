@@ -1,12 +1,12 @@
 import { dirname } from "node:path";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { spaceShortage } from "../../replication/ports/disk-space.js";
-import { type ReclaimedSpace, StateMachineError } from "../../replication/ports/state-machine.js";
-import { ADMIN_COMMANDS } from "../../replication/requests.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { fileBytes, usedBytes } from "../../state-machine/sqlite-file/file-size.js";
-import type { SqliteHandle } from "../api/types.js";
-import type { SqliteMachine } from "../replica/machine.js";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { spaceShortage } from "../../replication/ports/disk-space.ts";
+import { type ReclaimedSpace, StateMachineError } from "../../replication/ports/state-machine.ts";
+import { ADMIN_COMMANDS } from "../../replication/requests.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { fileBytes, usedBytes } from "../../state-machine/sqlite-file/file-size.ts";
+import type { SqliteHandle } from "../api/types.ts";
+import type { SqliteMachine } from "../replica/machine.ts";
 
 /** The topic and the response are a peer format. */
 const TOPIC = "sqlite vacuum space";

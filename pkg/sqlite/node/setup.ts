@@ -1,23 +1,23 @@
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { startObstacles } from "../../replication/client/state-problems.js";
-import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.js";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { startObstacles } from "../../replication/client/state-problems.ts";
+import { type ErrorCode, isTransientCode, ReplicationError } from "../../replication/errors.ts";
 import {
   ACTIVATE_BACKUP_ACTION,
   STATE_MODIFIED_ACTION,
-} from "../../replication/mode/log-archive.js";
-import type { Logger } from "../../runtime/index.js";
-import { type Clock, delay, type Timers } from "../../runtime/time.js";
-import { settleVersion } from "../../state-machine/versions.js";
-import { Adoption } from "../adoption/adoption.js";
-import { FileAdoption } from "../adoption/file-adoption.js";
-import { type CheckedDefinition, migrationError } from "../api/definition.js";
-import type { Connection } from "../file/connection.js";
-import { appliedMigrations, readMetadata } from "../file/metadata.js";
-import type { CommandBody } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { SqliteMachine } from "../replica/machine.js";
-import type { Sender } from "../session/sender.js";
-import { editedMigration, migrationChecksum } from "../sql/migration-script.js";
+} from "../../replication/mode/log-archive.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { type Clock, delay, type Timers } from "../../runtime/time.ts";
+import { settleVersion } from "../../state-machine/versions.ts";
+import { Adoption } from "../adoption/adoption.ts";
+import { FileAdoption } from "../adoption/file-adoption.ts";
+import { type CheckedDefinition, migrationError } from "../api/definition.ts";
+import type { Connection } from "../file/connection.ts";
+import { appliedMigrations, readMetadata } from "../file/metadata.ts";
+import type { CommandBody } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { SqliteMachine } from "../replica/machine.ts";
+import type { Sender } from "../session/sender.ts";
+import { editedMigration, migrationChecksum } from "../sql/migration-script.ts";
 
 function isRetried(code: ErrorCode): boolean {
   if (code === "SHUTTING_DOWN") return false;

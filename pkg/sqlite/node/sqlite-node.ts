@@ -1,32 +1,32 @@
-import { invariant } from "../../base/index.js";
-import { problemIf } from "../../replication/catalogue.js";
-import { startCountdown } from "../../replication/client/countdown.js";
-import { FloorGate } from "../../replication/client/floor-gate.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import { lacksWrite } from "../../replication/client/pending-writes.js";
-import { reportStateProblems } from "../../replication/client/state-problems.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Health } from "../../replication/health-types.js";
-import { READ_OPTIONS, WRITE_OPTIONS } from "../../replication/options/call-options.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import type { ApplyOptions, ReadLevel } from "../../replication/replicator.js";
-import type { Random, RuntimeDeps } from "../../runtime/index.js";
-import { BaseNode, type Fence } from "../../state-machine/node-handle.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import { Watchers } from "../../state-machine/watchers.js";
-import { Importer } from "../adoption/importer.js";
+import { invariant } from "../../base/index.ts";
+import { problemIf } from "../../replication/catalogue.ts";
+import { startCountdown } from "../../replication/client/countdown.ts";
+import { FloorGate } from "../../replication/client/floor-gate.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import { lacksWrite } from "../../replication/client/pending-writes.ts";
+import { reportStateProblems } from "../../replication/client/state-problems.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Health } from "../../replication/health-types.ts";
+import { READ_OPTIONS, WRITE_OPTIONS } from "../../replication/options/call-options.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import type { ApplyOptions, ReadLevel } from "../../replication/replicator.ts";
+import type { Random, RuntimeDeps } from "../../runtime/index.ts";
+import { BaseNode, type Fence } from "../../state-machine/node-handle.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import { Watchers } from "../../state-machine/watchers.ts";
+import { Importer } from "../adoption/importer.ts";
 import {
   CONNECTION_OPTIONS,
   checkStatements,
   EXECUTE_OPTIONS,
   QUERY_OPTIONS,
-} from "../api/arguments.js";
+} from "../api/arguments.ts";
 import type {
   ConnectionOptions,
   ListenerConnection,
   TransactionConnection,
-} from "../api/connection.js";
-import type { CheckedDefinition } from "../api/definition.js";
+} from "../api/connection.ts";
+import type { CheckedDefinition } from "../api/definition.ts";
 import type {
   ExecuteOptions,
   ExecuteResult,
@@ -36,32 +36,32 @@ import type {
   SqliteHandle,
   SqlStatement,
   WriteReceipt,
-} from "../api/types.js";
-import { invalid } from "../errors.js";
-import { libraryVersion } from "../file/connection.js";
-import type { FlagChanges } from "../format/client-flags.js";
+} from "../api/types.ts";
+import { invalid } from "../errors.ts";
+import { libraryVersion } from "../file/connection.ts";
+import type { FlagChanges } from "../format/client-flags.ts";
 import {
   type CommandBody,
   commandHeader,
   type PackedResult,
   SEED_BYTES,
   unpackResult,
-} from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { SqliteMachine } from "../replica/machine.js";
-import { closedError } from "../replica/thread.js";
-import { ReplicatedConnection } from "../session/connection.js";
-import type { ConnectionDeps, WithReaders } from "../session/deps.js";
-import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
-import { LocalWriter } from "../session/local-writer.js";
-import { OuterWrites } from "../session/outer-writes.js";
-import type { Readers } from "../session/readers.js";
-import { Sender } from "../session/sender.js";
-import { checkLasting, classifyWrite } from "../sql/classify.js";
-import { copyParams, type SqlParams } from "../values.js";
-import { changeCodec } from "./changes.js";
-import { ReaderPermit, type ReadPass } from "./reader-permit.js";
-import { Setup, type SetupDeps } from "./setup.js";
+} from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { SqliteMachine } from "../replica/machine.ts";
+import { closedError } from "../replica/thread.ts";
+import { ReplicatedConnection } from "../session/connection.ts";
+import type { ConnectionDeps, WithReaders } from "../session/deps.ts";
+import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.ts";
+import { LocalWriter } from "../session/local-writer.ts";
+import { OuterWrites } from "../session/outer-writes.ts";
+import type { Readers } from "../session/readers.ts";
+import { Sender } from "../session/sender.ts";
+import { checkLasting, classifyWrite } from "../sql/classify.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import { changeCodec } from "./changes.ts";
+import { ReaderPermit, type ReadPass } from "./reader-permit.ts";
+import { Setup, type SetupDeps } from "./setup.ts";
 
 export interface SqliteNodeDeps extends RuntimeDeps, Pick<SetupDeps, "hasBackup"> {
   readonly replicator: AnyReplicator;

@@ -1,8 +1,8 @@
-import type { SqlStatement } from "../api/types.js";
-import { invalid } from "../errors.js";
-import { parseControl } from "../session/control.js";
-import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.js";
-import { type OrmInstance, type OrmSession, withSession } from "./session.js";
+import type { SqlStatement } from "../api/types.ts";
+import { invalid } from "../errors.ts";
+import { parseControl } from "../session/control.ts";
+import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.ts";
+import { type OrmInstance, type OrmSession, withSession } from "./session.ts";
 
 type Method = "run" | "all" | "values" | "get";
 type Result = { rows: unknown[] };

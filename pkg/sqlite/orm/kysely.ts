@@ -1,11 +1,11 @@
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import { invalid, notReplicable } from "../errors.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
-import { type LockRow, lockMigrations } from "./migration-lock.js";
-import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.js";
-import { type OrmInstance, OrmSession } from "./session.js";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import { invalid, notReplicable } from "../errors.ts";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName } from "../sql/tokens.ts";
+import { type LockRow, lockMigrations } from "./migration-lock.ts";
+import { checkOrmOptions, type OrmDatabase, type OrmOptions } from "./options.ts";
+import { type OrmInstance, OrmSession } from "./session.ts";
 
 interface Introspector {
   getTables(options?: never): Promise<{ readonly name: string }[]>;

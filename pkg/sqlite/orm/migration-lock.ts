@@ -1,6 +1,6 @@
-import { delay, type Random, type Timers } from "../../runtime/index.js";
-import { quoteName } from "../sql/tokens.js";
-import type { OrmDatabase } from "./options.js";
+import { delay, type Random, type Timers } from "../../runtime/index.ts";
+import { quoteName } from "../sql/tokens.ts";
+import type { OrmDatabase } from "./options.ts";
 
 const POLL_MS = 500;
 const RENEW_MS = 2_000;

@@ -1,7 +1,7 @@
-import { OptionChecker } from "../../replication/options/checker.js";
-import { OBJECT } from "../../replication/options/rules.js";
-import { warningLogger } from "../../runtime/node/warning-logger.js";
-import type { ExecuteOptions, QueryOptions, SqliteHandle } from "../api/types.js";
+import { OptionChecker } from "../../replication/options/checker.ts";
+import { OBJECT } from "../../replication/options/rules.ts";
+import { warningLogger } from "../../runtime/node/warning-logger.ts";
+import type { ExecuteOptions, QueryOptions, SqliteHandle } from "../api/types.ts";
 
 export type OrmDatabase = Pick<SqliteHandle, "query" | "execute" | "batch"> &
   Partial<Pick<SqliteHandle, "connect">>;

@@ -1,11 +1,11 @@
-import type { SqlConnection } from "../api/connection.js";
-import { invalid } from "../errors.js";
-import { type StatementResult, unpackResult } from "../format/command.js";
-import { type Control, parseControl } from "../session/control.js";
-import { classify } from "../sql/classify.js";
-import { isOn } from "../sql/fixed-pragmas.js";
-import { narrow, type SqlParams } from "../values.js";
-import type { OrmDatabase, OrmOptions } from "./options.js";
+import type { SqlConnection } from "../api/connection.ts";
+import { invalid } from "../errors.ts";
+import { type StatementResult, unpackResult } from "../format/command.ts";
+import { type Control, parseControl } from "../session/control.ts";
+import { classify } from "../sql/classify.ts";
+import { isOn } from "../sql/fixed-pragmas.ts";
+import { narrow, type SqlParams } from "../values.ts";
+import type { OrmDatabase, OrmOptions } from "./options.ts";
 
 /** A read has no counters. */
 type OrmResult<R> = Partial<StatementResult<R>> & { rows: R[] };

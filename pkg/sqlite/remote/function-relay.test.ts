@@ -1,11 +1,11 @@
 import { receiveMessageOnPort } from "node:worker_threads";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import type { Transaction } from "../api/transactions.js";
-import { type BlockingPort, blockingChannel } from "../blocking-port.js";
-import { stringify } from "../values.js";
-import type { FromWriter } from "../writer/messages.js";
-import { relayFunctions, serveFunctions } from "./function-relay.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import type { Transaction } from "../api/transactions.ts";
+import { type BlockingPort, blockingChannel } from "../blocking-port.ts";
+import { stringify } from "../values.ts";
+import type { FromWriter } from "../writer/messages.ts";
+import { relayFunctions, serveFunctions } from "./function-relay.ts";
 
 const RETURNED = { kind: "return", completion: stringify("done") };
 

@@ -1,10 +1,10 @@
 /** Transaction functions are closures, so they run in the application's thread wherever the node does. */
 
-import type { Timers } from "../../runtime/index.js";
-import type { TransactionFunctions } from "../api/transactions.js";
-import { type BlockingPort, send } from "../blocking-port.js";
-import { type AwaitProgram, FunctionRunner } from "../replica/function-runner.js";
-import type { FromWriter, ToWriter } from "../writer/messages.js";
+import type { Timers } from "../../runtime/index.ts";
+import type { TransactionFunctions } from "../api/transactions.ts";
+import { type BlockingPort, send } from "../blocking-port.ts";
+import { type AwaitProgram, FunctionRunner } from "../replica/function-runner.ts";
+import type { FromWriter, ToWriter } from "../writer/messages.ts";
 
 /** The application may be waiting synchronously for a write that is queued behind the call. */
 const START_WAIT_MS = 1_000;

@@ -2,15 +2,15 @@ import { mkdtempSync, renameSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { toLogIndex, toTerm } from "../../base/index.js";
-import { ReadLease, ReadLeaseGrantor } from "../../replication/driver/read-lease.js";
-import type { QueryOptions } from "../api/types.js";
-import { withConnection } from "../file/connection.js";
-import { Reader } from "../file/reader.js";
-import { ReaderPermit, type ReadPass } from "../node/reader-permit.js";
-import { LocalQueries } from "./local-queries.js";
-import type { NodeClient } from "./node-client.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { toLogIndex, toTerm } from "../../base/index.ts";
+import { ReadLease, ReadLeaseGrantor } from "../../replication/driver/read-lease.ts";
+import type { QueryOptions } from "../api/types.ts";
+import { withConnection } from "../file/connection.ts";
+import { Reader } from "../file/reader.ts";
+import { ReaderPermit, type ReadPass } from "../node/reader-permit.ts";
+import { LocalQueries } from "./local-queries.ts";
+import type { NodeClient } from "./node-client.ts";
 
 const position = (index: number) => ({ index: toLogIndex(index), term: toTerm(1) });
 

@@ -1,13 +1,13 @@
-import { SharedBarriers } from "../../replication/client/shared-barriers.js";
-import type { ReadLevel, StateReadOptions } from "../../replication/replicator.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import type { QueryOptions } from "../api/types.js";
-import { Reader } from "../file/reader.js";
-import type { ReadPass } from "../node/reader-permit.js";
-import { copyParams, type SqlParams } from "../values.js";
-import { LocalReads } from "./local-reads.js";
-import type { NodeClient } from "./node-client.js";
-import { DATABASE } from "./protocol.js";
+import { SharedBarriers } from "../../replication/client/shared-barriers.ts";
+import type { ReadLevel, StateReadOptions } from "../../replication/replicator.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import type { QueryOptions } from "../api/types.ts";
+import { Reader } from "../file/reader.ts";
+import type { ReadPass } from "../node/reader-permit.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import { LocalReads } from "./local-reads.ts";
+import type { NodeClient } from "./node-client.ts";
+import { DATABASE } from "./protocol.ts";
 
 export interface LocalQueriesDeps {
   readonly client: NodeClient;

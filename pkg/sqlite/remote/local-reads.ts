@@ -1,7 +1,7 @@
-import { invariant } from "../../base/index.js";
-import { type LentGrant, ReadLease } from "../../replication/driver/read-lease.js";
-import type { ReadLevel } from "../../replication/replicator.js";
-import { ReaderPermit, type ReadPass } from "../node/reader-permit.js";
+import { invariant } from "../../base/index.ts";
+import { type LentGrant, ReadLease } from "../../replication/driver/read-lease.ts";
+import type { ReadLevel } from "../../replication/replicator.ts";
+import { ReaderPermit, type ReadPass } from "../node/reader-permit.ts";
 
 /** What a thread can learn about its node without a message. */
 export interface NodeView {

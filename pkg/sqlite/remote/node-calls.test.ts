@@ -1,16 +1,16 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { settle } from "../../../test/support/index.js";
-import { RaftReplicator } from "../../replication/client/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { silentLogger } from "../../runtime/index.js";
-import { blockingChannel } from "../blocking-port.js";
-import { SqliteError } from "../errors.js";
-import { closedError } from "../replica/thread.js";
-import { awaitResponse, NodeClient } from "./node-client.js";
-import { NodeServer } from "./node-server.js";
-import { DATABASE, type FromNodeThread, type ToNodeThread, unwrap } from "./protocol.js";
-import { RemoteDatabase } from "./remote-database.js";
-import { remoteReplicator } from "./remote-replicator.js";
+import { settle } from "../../../test/support/index.ts";
+import { RaftReplicator } from "../../replication/client/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { silentLogger } from "../../runtime/index.ts";
+import { blockingChannel } from "../blocking-port.ts";
+import { SqliteError } from "../errors.ts";
+import { closedError } from "../replica/thread.ts";
+import { awaitResponse, NodeClient } from "./node-client.ts";
+import { NodeServer } from "./node-server.ts";
+import { DATABASE, type FromNodeThread, type ToNodeThread, unwrap } from "./protocol.ts";
+import { RemoteDatabase } from "./remote-database.ts";
+import { remoteReplicator } from "./remote-replicator.ts";
 
 const THREAD_FAILED = new ReplicationError("STORAGE_FAILED", "the node's thread failed");
 const echo = (value: unknown) => value;

@@ -1,10 +1,10 @@
-import { messageOf } from "../../base/message-of.js";
-import { onAbort } from "../../base/on-abort.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { ReplicatorEvent } from "../../replication/replicator.js";
-import type { Cancel, Logger } from "../../runtime/index.js";
-import { type BlockingPort, blockingChannel, receive } from "../blocking-port.js";
-import { invalid } from "../errors.js";
+import { messageOf } from "../../base/message-of.ts";
+import { onAbort } from "../../base/on-abort.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { ReplicatorEvent } from "../../replication/replicator.ts";
+import type { Cancel, Logger } from "../../runtime/index.ts";
+import { type BlockingPort, blockingChannel, receive } from "../blocking-port.ts";
+import { invalid } from "../errors.ts";
 import {
   type Call,
   type FromNodeThread,
@@ -14,7 +14,7 @@ import {
   type ToNodeThread,
   toFailure,
   unwrap,
-} from "./protocol.js";
+} from "./protocol.ts";
 
 /** A thread that runs out of memory cannot report its exit, so a blocked caller sends pings. */
 const PING_MS = 10_000;

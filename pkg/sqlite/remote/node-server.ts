@@ -1,7 +1,7 @@
-import type { Transaction } from "../api/transactions.js";
-import type { SqliteHandle } from "../api/types.js";
-import { type BlockingPort, receive, send } from "../blocking-port.js";
-import { closedError } from "../replica/thread.js";
+import type { Transaction } from "../api/transactions.ts";
+import type { SqliteHandle } from "../api/types.ts";
+import { type BlockingPort, receive, send } from "../blocking-port.ts";
+import { closedError } from "../replica/thread.ts";
 import {
   type Call,
   DATABASE,
@@ -11,7 +11,7 @@ import {
   type Response,
   type ToNodeThread,
   toFailure,
-} from "./protocol.js";
+} from "./protocol.ts";
 
 /** In the node's thread: runs the calls of the application's handle. */
 export class NodeServer {

@@ -5,11 +5,11 @@ import {
   fromErrorData,
   ReplicationError,
   toErrorData,
-} from "../../replication/errors.js";
-import type { ReplicatorEvent } from "../../replication/replicator.js";
-import type { Logger } from "../../runtime/index.js";
-import type { BlockingPort } from "../blocking-port.js";
-import { SqliteError } from "../errors.js";
+} from "../../replication/errors.ts";
+import type { ReplicatorEvent } from "../../replication/replicator.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { BlockingPort } from "../blocking-port.ts";
+import { SqliteError } from "../errors.ts";
 
 /** The ids of the objects that exist from the start. Any other has the id of the call that made it. */
 export const DATABASE = -1;

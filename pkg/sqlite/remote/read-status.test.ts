@@ -2,14 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { LeaseMirror } from "../../replication/driver/lease-mirror.js";
+import { LeaseMirror } from "../../replication/driver/lease-mirror.ts";
 import {
   type GrantorDeps,
   ReadLease,
   ReadLeaseGrantor,
-} from "../../replication/driver/read-lease.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { ReadStatus, StatusView } from "./read-status.js";
+} from "../../replication/driver/read-lease.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { ReadStatus, StatusView } from "./read-status.ts";
 
 /** A leader at entry 5, and the view of another process that has passed a barrier at time 0. */
 function leader() {

@@ -8,9 +8,9 @@
 
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
 import { join } from "node:path";
-import { mirroredGrant, READ_STATUS_FILE } from "../../replication/driver/lease-mirror.js";
-import { GRANT_MS, type LentGrant } from "../../replication/driver/read-lease.js";
-import type { NodeView } from "./local-reads.js";
+import { mirroredGrant, READ_STATUS_FILE } from "../../replication/driver/lease-mirror.ts";
+import { GRANT_MS, type LentGrant } from "../../replication/driver/read-lease.ts";
+import type { NodeView } from "./local-reads.ts";
 
 const GRANT = 0;
 const PERMIT = 4;

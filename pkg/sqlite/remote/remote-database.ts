@@ -1,35 +1,35 @@
-import { once } from "../../base/once.js";
-import type { Health } from "../../replication/health-types.js";
+import { once } from "../../base/once.ts";
+import type { Health } from "../../replication/health-types.ts";
 import {
   READ_OPTIONS,
   WAIT_OPTIONS,
   WRITE_OPTIONS,
-} from "../../replication/options/call-options.js";
-import type { Logger } from "../../runtime/index.js";
+} from "../../replication/options/call-options.ts";
+import type { Logger } from "../../runtime/index.ts";
 import {
   BaseNode,
   type Fence,
   type NodeHandleDeps,
   type ReadyOptions,
-} from "../../state-machine/node-handle.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import { WATCH_OPTIONS } from "../../state-machine/watchers.js";
+} from "../../state-machine/node-handle.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import { WATCH_OPTIONS } from "../../state-machine/watchers.ts";
 import {
   CONNECTION_OPTIONS,
   checkStatements,
   EXECUTE_OPTIONS,
   QUERY_OPTIONS,
-} from "../api/arguments.js";
-import type { ConnectionOptions, TransactionConnection } from "../api/connection.js";
-import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../api/types.js";
-import { fencedWrites, type TransactionBody } from "../node/sqlite-node.js";
-import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.js";
-import { OuterWrites } from "../session/outer-writes.js";
-import { copyParams, pack, unpack } from "../values.js";
-import type { LocalQueries } from "./local-queries.js";
-import type { NodeClient } from "./node-client.js";
-import { DATABASE, unwrap } from "./protocol.js";
-import { RemoteWatch } from "./remote-watch.js";
+} from "../api/arguments.ts";
+import type { ConnectionOptions, TransactionConnection } from "../api/connection.ts";
+import type { InteractiveWrites, SqliteHandle, WriteReceipt } from "../api/types.ts";
+import { fencedWrites, type TransactionBody } from "../node/sqlite-node.ts";
+import { runTransaction, TRANSACTION_OPTIONS } from "../session/interactive.ts";
+import { OuterWrites } from "../session/outer-writes.ts";
+import { copyParams, pack, unpack } from "../values.ts";
+import type { LocalQueries } from "./local-queries.ts";
+import type { NodeClient } from "./node-client.ts";
+import { DATABASE, unwrap } from "./protocol.ts";
+import { RemoteWatch } from "./remote-watch.ts";
 
 interface RemoteDeps extends NodeHandleDeps {
   readonly client: NodeClient;

@@ -1,15 +1,15 @@
-import type { NodeId } from "../../base/index.js";
+import type { NodeId } from "../../base/index.ts";
 import {
   type AnyReplicator,
   HaStandbyReplicator,
   MultiRegionReplicator,
   RaftReplicator,
   StandaloneReplicator,
-} from "../../replication/client/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Mode } from "../../replication/replicator.js";
-import type { NodeClient } from "./node-client.js";
-import { REPLICATOR } from "./protocol.js";
+} from "../../replication/client/index.ts";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import type { Mode } from "../../replication/replicator.ts";
+import type { NodeClient } from "./node-client.ts";
+import { REPLICATOR } from "./protocol.ts";
 
 const CLASSES = {
   standalone: StandaloneReplicator,

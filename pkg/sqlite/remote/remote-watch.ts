@@ -1,13 +1,13 @@
-import { onAbort } from "../../base/on-abort.js";
-import type { Cancel } from "../../runtime/index.js";
-import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.js";
-import type { Transaction } from "../api/transactions.js";
-import type { SqliteChange } from "../api/types.js";
-import { type BlockingPort, send } from "../blocking-port.js";
-import { invalid } from "../errors.js";
-import { copyParams, type SqlParams } from "../values.js";
-import { awaitResponse, type NodeClient } from "./node-client.js";
-import { DATABASE } from "./protocol.js";
+import { onAbort } from "../../base/on-abort.ts";
+import type { Cancel } from "../../runtime/index.ts";
+import type { WatchEvent, WatchOptions } from "../../state-machine/watchers.ts";
+import type { Transaction } from "../api/transactions.ts";
+import type { SqliteChange } from "../api/types.ts";
+import { type BlockingPort, send } from "../blocking-port.ts";
+import { invalid } from "../errors.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import { awaitResponse, type NodeClient } from "./node-client.ts";
+import { DATABASE } from "./protocol.ts";
 
 type State = Pick<Transaction, "query">;
 type Event<View> = WatchEvent<SqliteChange, unknown, View>;

@@ -1,4 +1,4 @@
-import type { Clock } from "../../runtime/index.js";
+import type { Clock } from "../../runtime/index.ts";
 
 /** A long batch leaves a large sync and a backlog of entries, for which it gets this multiple of its time. */
 const CATCH_UP_FACTOR = 2;

@@ -1,17 +1,17 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import type { Entry } from "../../replication/ports/index.js";
-import { type CommandBody, encodeCommand, HEADER_BYTES } from "../format/command.js";
+import type { Entry } from "../../replication/ports/index.ts";
+import { type CommandBody, encodeCommand, HEADER_BYTES } from "../format/command.ts";
 import {
   EXECUTED_COMMAND,
   type Execution,
   encodeExecution,
   NOT_EXECUTED,
-} from "../format/execution.js";
-import { inlineParameters } from "../sql/inline-parameters.js";
-import { stringify } from "../values.js";
-import { splitTranscript } from "../writer/transcript-parts.js";
-import { commandToSql } from "./command-sql.js";
+} from "../format/execution.ts";
+import { inlineParameters } from "../sql/inline-parameters.ts";
+import { stringify } from "../values.ts";
+import { splitTranscript } from "../writer/transcript-parts.ts";
+import { commandToSql } from "./command-sql.ts";
 
 const VALUES = [
   ...[null, 0, -0, 7, -7, 0.1, 1e21, -1.5e-7, Infinity, -Infinity, Number.NaN],

@@ -1,15 +1,15 @@
 /** Converts logged commands back to SQL, for `nornicctl salvage` and `nornicctl backup log`. */
 
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import type { CommandSql } from "../../replication/ports/command-sql.js";
-import type { Entry } from "../../replication/ports/index.js";
-import { ROLLED_BACK } from "../format/batch.js";
-import { decodeCommand, loggedStatements, type SqliteCommand } from "../format/command.js";
-import { type Execution, FLAG_DEFAULTS, type Flag } from "../format/execution.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { inlineParameters } from "../sql/inline-parameters.js";
-import { stringify } from "../values.js";
-import { withParts } from "../writer/transcript-parts.js";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import type { CommandSql } from "../../replication/ports/command-sql.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import { ROLLED_BACK } from "../format/batch.ts";
+import { decodeCommand, loggedStatements, type SqliteCommand } from "../format/command.ts";
+import { type Execution, FLAG_DEFAULTS, type Flag } from "../format/execution.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { inlineParameters } from "../sql/inline-parameters.ts";
+import { stringify } from "../values.ts";
+import { withParts } from "../writer/transcript-parts.ts";
 
 const comment = (text: string): string => text.replace(/^/gm, "-- ");
 const incomplete = (text: string): CommandSql => ({ sql: comment(text), isIncomplete: true });

@@ -1,13 +1,13 @@
 import { isDeepStrictEqual } from "node:util";
-import { isPromiseLike } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { isAccepted, UNKNOWN_OUTCOME } from "../../replication/outcomes/outcome-files.js";
-import { REJECTION_CODES, reject, rejectionOf } from "../../state-machine/definition.js";
-import type { FunctionCall, Transaction, TransactionFunctions } from "../api/transactions.js";
-import { type BlockingPort, receive, send } from "../blocking-port.js";
-import { fromRejection, invalid, type Rejection, SqliteError, toRejection } from "../errors.js";
-import { type PackedResult, type StatementResult, unpackResult } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import { isPromiseLike } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { isAccepted, UNKNOWN_OUTCOME } from "../../replication/outcomes/outcome-files.ts";
+import { REJECTION_CODES, reject, rejectionOf } from "../../state-machine/definition.ts";
+import type { FunctionCall, Transaction, TransactionFunctions } from "../api/transactions.ts";
+import { type BlockingPort, receive, send } from "../blocking-port.ts";
+import { fromRejection, invalid, type Rejection, SqliteError, toRejection } from "../errors.ts";
+import { type PackedResult, type StatementResult, unpackResult } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 import {
   checkParams,
   type Packed,
@@ -16,8 +16,8 @@ import {
   type SqlParams,
   stringify,
   unpack,
-} from "../values.js";
-import type { Completion, ToWriter } from "../writer/messages.js";
+} from "../values.ts";
+import type { Completion, ToWriter } from "../writer/messages.ts";
 
 interface Attempt {
   state: "running" | "waiting" | "differs" | "ended";

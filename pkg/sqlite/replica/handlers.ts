@@ -1,24 +1,24 @@
 /** The calls that the writer thread and the scan threads serve. */
 
 import type { MessagePort } from "node:worker_threads";
-import type { Position } from "../../base/index.js";
-import { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { type PackedEntries, unpackEntries } from "../../state-machine/packed-entries.js";
-import { packResults } from "../../state-machine/packed-results.js";
-import { sendProgress, serveCalls } from "../../threads/thread-calls.js";
-import type { BlockingPort } from "../blocking-port.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { Slice } from "../scan/checksums.js";
-import { copySource, identifySource } from "../scan/copy-source.js";
-import { dryRun, recordBaseline } from "../scan/dry-run.js";
-import { Scanner } from "../scan/scanner.js";
-import { callbacksOver } from "../writer/callbacks.js";
-import { gateHandlers } from "../writer/gate-handlers.js";
-import { localHandlers } from "../writer/local-transactions.js";
-import { pipeHandlers } from "../writer/pipe/writer-pipes.js";
-import { Writer } from "../writer/writer.js";
+import type { Position } from "../../base/index.ts";
+import { OutcomeLog } from "../../replication/outcomes/outcome-log.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { type PackedEntries, unpackEntries } from "../../state-machine/packed-entries.ts";
+import { packResults } from "../../state-machine/packed-results.ts";
+import { sendProgress, serveCalls } from "../../threads/thread-calls.ts";
+import type { BlockingPort } from "../blocking-port.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { Slice } from "../scan/checksums.ts";
+import { copySource, identifySource } from "../scan/copy-source.ts";
+import { dryRun, recordBaseline } from "../scan/dry-run.ts";
+import { Scanner } from "../scan/scanner.ts";
+import { callbacksOver } from "../writer/callbacks.ts";
+import { gateHandlers } from "../writer/gate-handlers.ts";
+import { localHandlers } from "../writer/local-transactions.ts";
+import { pipeHandlers } from "../writer/pipe/writer-pipes.ts";
+import { Writer } from "../writer/writer.ts";
 
 export interface WriterSetup {
   readonly file: string;

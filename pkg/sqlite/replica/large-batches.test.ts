@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { LargeBatches } from "./large-batches.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { LargeBatches } from "./large-batches.ts";
 
 it.each([
   [60e6, 0],

@@ -1,5 +1,5 @@
-import type { Cancel, RuntimeDeps } from "../../runtime/index.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import type { Cancel, RuntimeDeps } from "../../runtime/index.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 const CHECK_MS = 2_000;
 /** A disk that writes, checkpoints and syncs less than 5 MB of the WAL file per second has stalled. */

@@ -1,47 +1,47 @@
 import { statSync, writeFileSync } from "node:fs";
 import { MessageChannel, type MessagePort } from "node:worker_threads";
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { LOAD_INSTALLED_ACTION } from "../../replication/driver/compactor.js";
-import { STATE_MODIFIED_ACTION } from "../../replication/mode/log-archive.js";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { LOAD_INSTALLED_ACTION } from "../../replication/driver/compactor.ts";
+import { STATE_MODIFIED_ACTION } from "../../replication/mode/log-archive.ts";
 import {
   type AcknowledgedEntry,
   OutcomeFiles,
   UNKNOWN_OUTCOME,
-} from "../../replication/outcomes/outcome-files.js";
+} from "../../replication/outcomes/outcome-files.ts";
 import type {
   ApplyResult,
   Digest,
   SnapshotReader,
   StateMachine,
-} from "../../replication/ports/index.js";
-import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
-import { writeAndClose } from "../../runtime/files.js";
-import type { Logger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { CommandFeed } from "../../state-machine/command-feed.js";
-import { packEntries } from "../../state-machine/packed-entries.js";
-import { unpackResults } from "../../state-machine/packed-results.js";
-import type { VersionedFormat } from "../../state-machine/versions.js";
-import type { TransactionFunctions } from "../api/transactions.js";
-import { type BlockingPort, blockingChannel, send } from "../blocking-port.js";
-import { selectColumn } from "../file/connection.js";
-import { removeDatabase, temporaryFile, toStorageError } from "../file/files.js";
-import { Reader } from "../file/reader.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { PeerOutcomes, type PeerOutcomesDeps } from "../migrations/peer-outcomes.js";
-import { ReaderPool } from "../session/reader-pool.js";
-import { StatementCounter } from "../statement-counter.js";
-import type { FromWriter, ToWriter } from "../writer/messages.js";
-import type { WriterStatus } from "../writer/writer.js";
-import { ApplyTimer } from "./apply-timer.js";
-import { type AwaitProgram, FunctionRunner } from "./function-runner.js";
-import type { WriterSetup } from "./handlers.js";
-import { LargeBatches } from "./large-batches.js";
-import { Scans } from "./scans.js";
-import { ReplicaSnapshots } from "./snapshots.js";
-import { closedError, startSqliteThread, type Thread } from "./thread.js";
-import { WalSpace } from "./wal-space.js";
+} from "../../replication/ports/index.ts";
+import type { ReclaimedSpace } from "../../replication/ports/state-machine.ts";
+import { writeAndClose } from "../../runtime/files.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { CommandFeed } from "../../state-machine/command-feed.ts";
+import { packEntries } from "../../state-machine/packed-entries.ts";
+import { unpackResults } from "../../state-machine/packed-results.ts";
+import type { VersionedFormat } from "../../state-machine/versions.ts";
+import type { TransactionFunctions } from "../api/transactions.ts";
+import { type BlockingPort, blockingChannel, send } from "../blocking-port.ts";
+import { selectColumn } from "../file/connection.ts";
+import { removeDatabase, temporaryFile, toStorageError } from "../file/files.ts";
+import { Reader } from "../file/reader.ts";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.ts";
+import { PeerOutcomes, type PeerOutcomesDeps } from "../migrations/peer-outcomes.ts";
+import { ReaderPool } from "../session/reader-pool.ts";
+import { StatementCounter } from "../statement-counter.ts";
+import type { FromWriter, ToWriter } from "../writer/messages.ts";
+import type { WriterStatus } from "../writer/writer.ts";
+import { ApplyTimer } from "./apply-timer.ts";
+import { type AwaitProgram, FunctionRunner } from "./function-runner.ts";
+import type { WriterSetup } from "./handlers.ts";
+import { LargeBatches } from "./large-batches.ts";
+import { Scans } from "./scans.ts";
+import { ReplicaSnapshots } from "./snapshots.ts";
+import { closedError, startSqliteThread, type Thread } from "./thread.ts";
+import { WalSpace } from "./wal-space.ts";
 
 const BUSY_WRITER_MS = 1_000;
 

@@ -1,17 +1,17 @@
-import type { Position } from "../../base/index.js";
-import { fileCheck } from "../../replication/ports/content.js";
+import type { Position } from "../../base/index.ts";
+import { fileCheck } from "../../replication/ports/content.ts";
 import type {
   ComparableContent,
   ContentCheck,
   ContentQuery,
   ContentResults,
   Digest,
-} from "../../replication/ports/index.js";
-import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import type { Slice } from "../scan/checksums.js";
-import { closedError, startSqliteThread, type Thread } from "./thread.js";
+} from "../../replication/ports/index.ts";
+import { VERIFY_LIMITS } from "../../replication/verification/core/limits.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import type { Slice } from "../scan/checksums.ts";
+import { closedError, startSqliteThread, type Thread } from "./thread.ts";
 
 const CHECK_WAIT_MS = 0.75 * VERIFY_LIMITS.responseMsMax;
 

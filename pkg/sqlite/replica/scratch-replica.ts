@@ -1,10 +1,10 @@
 import { writeFile } from "node:fs/promises";
-import type { Awaitable, Position } from "../../base/index.js";
-import type { ApplyResult, Digest, Entry } from "../../replication/ports/index.js";
-import { silentLogger } from "../../runtime/index.js";
-import { temporaryFile } from "../file/files.js";
-import { Scanner } from "../scan/scanner.js";
-import { Writer } from "../writer/writer.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { ApplyResult, Digest, Entry } from "../../replication/ports/index.ts";
+import { silentLogger } from "../../runtime/index.ts";
+import { temporaryFile } from "../file/files.ts";
+import { Scanner } from "../scan/scanner.ts";
+import { Writer } from "../writer/writer.ts";
 
 /** A replica without a node or threads, for a command that replays a log and then deletes the file. */
 export class ScratchReplica {

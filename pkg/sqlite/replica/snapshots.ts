@@ -1,13 +1,13 @@
-import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.js";
-import { systemTimers } from "../../runtime/node/time.js";
+import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
 import {
   FileSnapshots,
   type FileSnapshotsDeps,
-} from "../../state-machine/sqlite-file/file-snapshots.js";
-import type { PinnedSnapshot } from "../../state-machine/sqlite-file/pinned-snapshot.js";
-import { type Connection, connect } from "../file/connection.js";
-import { temporaryFile, toStorageError } from "../file/files.js";
-import { readMetadata } from "../file/metadata.js";
+} from "../../state-machine/sqlite-file/file-snapshots.ts";
+import type { PinnedSnapshot } from "../../state-machine/sqlite-file/pinned-snapshot.ts";
+import { type Connection, connect } from "../file/connection.ts";
+import { temporaryFile, toStorageError } from "../file/files.ts";
+import { readMetadata } from "../file/metadata.ts";
 
 type Options = Pick<FileSnapshotsDeps<Connection>, "reserveBytes" | "onWalReleased">;
 

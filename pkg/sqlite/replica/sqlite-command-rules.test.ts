@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { commandHeader, encodeCommand, SEED_BYTES, SQLITE_COMMAND } from "../format/command.js";
-import { onlyDeletes } from "./sqlite-command-rules.js";
+import { commandHeader, encodeCommand, SEED_BYTES, SQLITE_COMMAND } from "../format/command.ts";
+import { onlyDeletes } from "./sqlite-command-rules.ts";
 
 const header = commandHeader(new Uint8Array(SEED_BYTES), "3.50.0");
 const commandOf = (body) => ({ type: SQLITE_COMMAND, data: encodeCommand(header, body) });

@@ -1,12 +1,12 @@
 /** The `CommandRules` of a replicated SQLite file. */
 
-import type { Envelope } from "../../replication/command-envelope.js";
-import type { GateHost, WriteGate, WriterGateDeps } from "../../replication/mode/write-gate.js";
-import { decodeCommand, loggedStatements } from "../format/command.js";
-import { ExecutionGate } from "../gate/execution-gate.js";
-import { statementsOf, verbOf } from "../sql/classify.js";
+import type { Envelope } from "../../replication/command-envelope.ts";
+import type { GateHost, WriteGate, WriterGateDeps } from "../../replication/mode/write-gate.ts";
+import { decodeCommand, loggedStatements } from "../format/command.ts";
+import { ExecutionGate } from "../gate/execution-gate.ts";
+import { statementsOf, verbOf } from "../sql/classify.ts";
 
-export { commandToSql } from "./command-sql.js";
+export { commandToSql } from "./command-sql.ts";
 
 const DELETES = ["delete", "drop", "vacuum"];
 const NEUTRAL = ["select", "values", "savepoint", "release", "rollback"];

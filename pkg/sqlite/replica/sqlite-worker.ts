@@ -1,7 +1,7 @@
 import { type MessagePort, workerData } from "node:worker_threads";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { serveCalls } from "../../threads/thread-calls.js";
-import { scanHandlers, writerHandlers } from "./handlers.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { serveCalls } from "../../threads/thread-calls.ts";
+import { scanHandlers, writerHandlers } from "./handlers.ts";
 
 collectOnRequest();
 

@@ -1,13 +1,13 @@
 import { existsSync } from "node:fs";
-import type { Awaitable, Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { fileCheck } from "../../replication/ports/content.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { OfflineState } from "../../replication/ports/state-kind.js";
-import { storedTables } from "../file/catalog.js";
-import { toStorageError } from "../file/files.js";
-import { Scanner } from "../scan/scanner.js";
-import { ReplicaSnapshots } from "./snapshots.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { fileCheck } from "../../replication/ports/content.ts";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import type { OfflineState } from "../../replication/ports/state-kind.ts";
+import { storedTables } from "../file/catalog.ts";
+import { toStorageError } from "../file/files.ts";
+import { Scanner } from "../scan/scanner.ts";
+import { ReplicaSnapshots } from "./snapshots.ts";
 
 /** Reads the file of a stopped node in this thread, without changing it. */
 export function stoppedReplica(database: string): OfflineState {

@@ -1,10 +1,10 @@
 import { MessageChannel } from "node:worker_threads";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/state-machine.js";
-import { THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { startThread } from "../../runtime/node/threads.js";
-import { connectCalls, type Remote } from "../../threads/thread-calls.js";
-import type { scanHandlers, writerHandlers } from "./handlers.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/state-machine.ts";
+import { THREAD_LIMITS } from "../../runtime/node/thread-limits.ts";
+import { startThread } from "../../runtime/node/threads.ts";
+import { connectCalls, type Remote } from "../../threads/thread-calls.ts";
+import type { scanHandlers, writerHandlers } from "./handlers.ts";
 
 interface Roles {
   readonly writer: ReturnType<typeof writerHandlers>;

@@ -1,9 +1,9 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { DEFAULT_LIMITS } from "../../replication/limits.js";
-import type { Logger } from "../../runtime/index.js";
-import { freeBytes, volumeBytes } from "../../runtime/node/volume.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import { DEFAULT_LIMITS } from "../../replication/limits.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { freeBytes, volumeBytes } from "../../runtime/node/volume.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 const MIB = 2 ** 20;
 /** With this much space above the reserve, a WAL file of any size is no threat yet. */

@@ -5,22 +5,22 @@
 
 import { createHash } from "node:crypto";
 import { crc32 } from "node:zlib";
-import type { ContentSums } from "../../replication/ports/index.js";
-import { VERIFY_LIMITS } from "../../replication/verification/core/limits.js";
-import { sqliteCodeOf } from "../errors.js";
+import type { ContentSums } from "../../replication/ports/index.ts";
+import { VERIFY_LIMITS } from "../../replication/verification/core/limits.ts";
+import { sqliteCodeOf } from "../errors.ts";
 import {
   describeObject,
   moduleOf,
   type SchemaObject,
   schemaObjects,
   storedTables,
-} from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { fileTablesOf } from "../file/file-tables.js";
-import { appliedMigrations, type Metadata, readMetadata } from "../file/metadata.js";
-import { CHECKSUMS_LEVEL } from "../format/files.js";
-import { ENTRY_LIMITS } from "../limits.js";
-import { quoteName } from "../sql/tokens.js";
+} from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { fileTablesOf } from "../file/file-tables.ts";
+import { appliedMigrations, type Metadata, readMetadata } from "../file/metadata.ts";
+import { CHECKSUMS_LEVEL } from "../format/files.ts";
+import { ENTRY_LIMITS } from "../limits.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 const SHARDS = VERIFY_LIMITS.shards;
 const BUFFER_BYTES = 256 * 1024;

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import * as fs from "node:fs";
-import { invalid } from "../errors.js";
-import { describeObject, schemaObjects, storedTables } from "../file/catalog.js";
-import { type Connection, selectColumn, withConnection } from "../file/connection.js";
-import { readStart } from "../file/file-header.js";
-import { findFileTable, findLocalTable } from "../sql/local-state.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
-import { createClockGuards } from "../writer/clock-guards.js";
-import { SchemaInfo } from "../writer/schema-info.js";
+import { invalid } from "../errors.ts";
+import { describeObject, schemaObjects, storedTables } from "../file/catalog.ts";
+import { type Connection, selectColumn, withConnection } from "../file/connection.ts";
+import { readStart } from "../file/file-header.ts";
+import { findFileTable, findLocalTable } from "../sql/local-state.ts";
+import { quoteName, tokenize } from "../sql/tokens.ts";
+import { createClockGuards } from "../writer/clock-guards.ts";
+import { SchemaInfo } from "../writer/schema-info.ts";
 
 const PARTS = ["", "-wal", "-journal"];
 /** The header names the SQLite version that last wrote the file, so it is not hashed. */

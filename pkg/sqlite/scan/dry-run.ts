@@ -1,18 +1,18 @@
 /** An adoption cannot be undone, so its migrations are first tried on a copy of the file. */
 
 import * as fs from "node:fs";
-import { LEVEL_NEWEST } from "../../replication/ports/format-level.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { type Rejection, toRejection } from "../errors.js";
-import { type Connection, withConnection } from "../file/connection.js";
-import { removeDatabase, temporaryFile } from "../file/files.js";
-import { appliedMigrations, createInternalTables } from "../file/metadata.js";
-import { probeTimeZone } from "../file/time-zone.js";
-import { migrationChecksum } from "../sql/migration-script.js";
-import { Executor } from "../writer/executor.js";
-import { migrate } from "../writer/migrate.js";
-import { fileChecksum } from "./copy-source.js";
-import { checkWrites, type WriteFindings } from "./write-checks.js";
+import { LEVEL_NEWEST } from "../../replication/ports/format-level.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { type Rejection, toRejection } from "../errors.ts";
+import { type Connection, withConnection } from "../file/connection.ts";
+import { removeDatabase, temporaryFile } from "../file/files.ts";
+import { appliedMigrations, createInternalTables } from "../file/metadata.ts";
+import { probeTimeZone } from "../file/time-zone.ts";
+import { migrationChecksum } from "../sql/migration-script.ts";
+import { Executor } from "../writer/executor.ts";
+import { migrate } from "../writer/migrate.ts";
+import { fileChecksum } from "./copy-source.ts";
+import { checkWrites, type WriteFindings } from "./write-checks.ts";
 
 export type DryRun =
   | { readonly failed: number; readonly rejection: Rejection }

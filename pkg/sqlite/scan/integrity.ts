@@ -1,12 +1,12 @@
 /** Finds the corruption that checksums of rows miss: in the file's structure, and in derived data. */
 
-import { sqliteCodeOf } from "../errors.js";
-import { findCorruption, moduleOf, type SchemaObject, schemaObjects } from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { CorruptFiles, fileTablesOf, LoggedFiles } from "../file/file-tables.js";
-import { readMetadata } from "../file/metadata.js";
-import { isRegular, nameOf } from "../format/files.js";
-import { quoteName } from "../sql/tokens.js";
+import { sqliteCodeOf } from "../errors.ts";
+import { findCorruption, moduleOf, type SchemaObject, schemaObjects } from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { CorruptFiles, fileTablesOf, LoggedFiles } from "../file/file-tables.ts";
+import { readMetadata } from "../file/metadata.ts";
+import { isRegular, nameOf } from "../format/files.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 /** Other findings, such as a violated constraint, are equal on all replicas. */
 const CORRUPT =

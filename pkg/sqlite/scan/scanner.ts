@@ -1,11 +1,11 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import type { Position } from "../../base/index.js";
-import type { ContentSums } from "../../replication/ports/index.js";
-import { type Connection, connect } from "../file/connection.js";
-import { toStorageError } from "../file/files.js";
-import { readMetadata } from "../file/metadata.js";
-import { checksums, type Slice } from "./checksums.js";
-import { checkIntegrity } from "./integrity.js";
+import type { Position } from "../../base/index.ts";
+import type { ContentSums } from "../../replication/ports/index.ts";
+import { type Connection, connect } from "../file/connection.ts";
+import { toStorageError } from "../file/files.ts";
+import { readMetadata } from "../file/metadata.ts";
+import { checksums, type Slice } from "./checksums.ts";
+import { checkIntegrity } from "./integrity.ts";
 
 const CACHE_KIB = 2_000;
 

@@ -1,11 +1,11 @@
 /** Finds the writes that would behave differently than in the program that created a file. */
 
-import { sqliteCodeOf, toRejection } from "../errors.js";
-import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { findLocalCall, localCalls, TIME_FUNCTIONS } from "../sql/local-state.js";
-import { closingParenthesis, quoteName, textOf } from "../sql/tokens.js";
-import type { ParsedObject } from "../writer/clock-guards.js";
+import { sqliteCodeOf, toRejection } from "../errors.ts";
+import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { findLocalCall, localCalls, TIME_FUNCTIONS } from "../sql/local-state.ts";
+import { closingParenthesis, quoteName, textOf } from "../sql/tokens.ts";
+import type { ParsedObject } from "../writer/clock-guards.ts";
 
 export interface WriteFindings {
   readonly unsupported: readonly { readonly table: string; readonly reason: string }[];

@@ -1,15 +1,15 @@
 import { crc32 } from "node:zlib";
-import { ReplicationError } from "../../replication/errors.js";
-import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import { fromRejection, invalid, SqliteError, toRejection } from "../errors.js";
-import { ownTimeZone } from "../file/time-zone.js";
-import type { Batch } from "../format/batch.js";
-import type { BatchOutcome, CommandBody, PackedResult } from "../format/command.js";
-import type { ConnectionState } from "../format/execution.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { classify, type StatementInfo } from "../sql/classify.js";
-import { type SqlParams, stringify } from "../values.js";
-import { parseControl } from "./control.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.ts";
+import { fromRejection, invalid, SqliteError, toRejection } from "../errors.ts";
+import { ownTimeZone } from "../file/time-zone.ts";
+import type { Batch } from "../format/batch.ts";
+import type { BatchOutcome, CommandBody, PackedResult } from "../format/command.ts";
+import type { ConnectionState } from "../format/execution.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { classify, type StatementInfo } from "../sql/classify.ts";
+import { type SqlParams, stringify } from "../values.ts";
+import { parseControl } from "./control.ts";
 
 /** The operations of a connection that has no open transaction. */
 export interface BatchDeps {

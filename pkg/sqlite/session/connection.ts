@@ -1,8 +1,8 @@
-import { type Awaitable, invariant, isPromiseLike, NO_POSITION } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { StateReadOptions } from "../../replication/replicator.js";
-import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
+import { type Awaitable, invariant, isPromiseLike, NO_POSITION } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { StateReadOptions } from "../../replication/replicator.ts";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
 import type {
   BatchResult,
   BatchStatement,
@@ -17,14 +17,14 @@ import type {
   SavedTransaction,
   TransactionMode,
   WriteId,
-} from "../api/connection.js";
-import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.js";
-import type { CommandBody, PackedResult } from "../format/command.js";
-import type { ConnectionState } from "../format/execution.js";
-import { LOCKED, lockWaitMs, lostTransaction } from "../format/gate-protocol.js";
-import { LOCAL_RULES } from "../format/local-rules.js";
-import type { TimeZone } from "../format/time-zone.js";
-import { SQLITE_LIMITS } from "../limits.js";
+} from "../api/connection.ts";
+import { FailedStatement, fromRejection, SqliteError, sqliteCodeOf } from "../errors.ts";
+import type { CommandBody, PackedResult } from "../format/command.ts";
+import type { ConnectionState } from "../format/execution.ts";
+import { LOCKED, lockWaitMs, lostTransaction } from "../format/gate-protocol.ts";
+import { LOCAL_RULES } from "../format/local-rules.ts";
+import type { TimeZone } from "../format/time-zone.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 import {
   checkLasting,
   classify,
@@ -32,25 +32,25 @@ import {
   countsChanges,
   type Pragma,
   type StatementInfo,
-} from "../sql/classify.js";
-import { isFlag, isOn } from "../sql/fixed-pragmas.js";
-import { hideInternal } from "../sql/hide-internal.js";
-import { findTableUse } from "../sql/table-uses.js";
-import { hasWritingCall } from "../sql/writing-call.js";
-import { copyParams, type SqlParams } from "../values.js";
-import type { Session } from "../writer/executor.js";
-import { type BatchDeps, executeBatch } from "./batch-runner.js";
-import { type Control, parseControl } from "./control.js";
-import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.js";
-import type { ConnectionDeps } from "./deps.js";
-import { DroppedTemporaries, listTemporaries } from "./dropped-temporaries.js";
-import { LeaderTransaction, type Yieldable } from "./leader-transaction.js";
-import { sendLongWrite } from "./long-call.js";
-import { ConnectionPragmas } from "./pragmas.js";
-import { ReadSnapshot } from "./read-snapshot.js";
-import type { BorrowedReader, Readers } from "./readers.js";
-import { columnsOf, toResult } from "./results.js";
-import { whileApplying } from "./retries.js";
+} from "../sql/classify.ts";
+import { isFlag, isOn } from "../sql/fixed-pragmas.ts";
+import { hideInternal } from "../sql/hide-internal.ts";
+import { findTableUse } from "../sql/table-uses.ts";
+import { hasWritingCall } from "../sql/writing-call.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import type { Session } from "../writer/executor.ts";
+import { type BatchDeps, executeBatch } from "./batch-runner.ts";
+import { type Control, parseControl } from "./control.ts";
+import { DataVersion, readsDataVersion, withDataVersion } from "./data-version.ts";
+import type { ConnectionDeps } from "./deps.ts";
+import { DroppedTemporaries, listTemporaries } from "./dropped-temporaries.ts";
+import { LeaderTransaction, type Yieldable } from "./leader-transaction.ts";
+import { sendLongWrite } from "./long-call.ts";
+import { ConnectionPragmas } from "./pragmas.ts";
+import { ReadSnapshot } from "./read-snapshot.ts";
+import type { BorrowedReader, Readers } from "./readers.ts";
+import { columnsOf, toResult } from "./results.ts";
+import { whileApplying } from "./retries.ts";
 
 /**
  * | phase     | lock     | reads run on | next phases                                 |

@@ -1,9 +1,9 @@
-import type { TransactionMode } from "../api/connection.js";
-import { SqliteError } from "../errors.js";
-import { firstWordOf, type Pragma, pragmaOf, statementsOf } from "../sql/classify.js";
-import { isConnectionPragma } from "../sql/fixed-pragmas.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import type { Token } from "../sql/tokens.js";
+import type { TransactionMode } from "../api/connection.ts";
+import { SqliteError } from "../errors.ts";
+import { firstWordOf, type Pragma, pragmaOf, statementsOf } from "../sql/classify.ts";
+import { isConnectionPragma } from "../sql/fixed-pragmas.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import type { Token } from "../sql/tokens.ts";
 
 /** A statement that the connection executes itself. */
 export type Control =

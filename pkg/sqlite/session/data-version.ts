@@ -1,8 +1,8 @@
-import type { CommandFeed } from "../../state-machine/command-feed.js";
-import { decodeEntry } from "../../state-machine/decode-entry.js";
-import { decodeCommand } from "../format/command.js";
-import { classify, pragmaOf, type StatementInfo, statementsOf } from "../sql/classify.js";
-import { withShadows } from "../sql/shadow-tables.js";
+import type { CommandFeed } from "../../state-machine/command-feed.ts";
+import { decodeEntry } from "../../state-machine/decode-entry.ts";
+import { decodeCommand } from "../format/command.ts";
+import { classify, pragmaOf, type StatementInfo, statementsOf } from "../sql/classify.ts";
+import { withShadows } from "../sql/shadow-tables.ts";
 
 /** The commands that change only the node's own tables. */
 const INTERNAL_KINDS = ["declare", "flags", "part", "chunk", "files", "served"];

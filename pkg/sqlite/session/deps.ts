@@ -1,10 +1,10 @@
-import type { AnyReplicator } from "../../replication/client/index.js";
-import type { ApplyOptions, StateReadOptions } from "../../replication/replicator.js";
-import type { Random, RuntimeDeps } from "../../runtime/index.js";
-import type { CommandFeed } from "../../state-machine/command-feed.js";
-import type { LocalWriter } from "./local-writer.js";
-import type { Readers } from "./readers.js";
-import type { Sender } from "./sender.js";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import type { ApplyOptions, StateReadOptions } from "../../replication/replicator.ts";
+import type { Random, RuntimeDeps } from "../../runtime/index.ts";
+import type { CommandFeed } from "../../state-machine/command-feed.ts";
+import type { LocalWriter } from "./local-writer.ts";
+import type { Readers } from "./readers.ts";
+import type { Sender } from "./sender.ts";
 
 /** Calls `read` with readers of a file that is set up and recent enough. */
 export type WithReaders = <T>(

@@ -1,10 +1,10 @@
-import type { SavedTemporaries } from "../api/connection.js";
-import { notReplicable } from "../errors.js";
-import type { PackedResult } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { classify, type StatementInfo } from "../sql/classify.js";
-import { findTableUse } from "../sql/table-uses.js";
-import { quoteName } from "../sql/tokens.js";
+import type { SavedTemporaries } from "../api/connection.ts";
+import { notReplicable } from "../errors.ts";
+import type { PackedResult } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { classify, type StatementInfo } from "../sql/classify.ts";
+import { findTableUse } from "../sql/table-uses.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 const TEMPORARIES = `SELECT name, type = 'view', rootpage > 0 FROM temp.sqlite_schema
   WHERE type IN ('table', 'view') AND name NOT GLOB 'sqlite_*'`;

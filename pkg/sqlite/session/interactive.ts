@@ -1,19 +1,19 @@
-import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.js";
-import { OptionChecker } from "../../replication/options/checker.js";
-import { oneOf } from "../../replication/options/rules.js";
+import { READ_RULES, WRITE_RULES } from "../../replication/options/call-options.ts";
+import { OptionChecker } from "../../replication/options/checker.ts";
+import { oneOf } from "../../replication/options/rules.ts";
 import type {
   ConnectionOptions,
   TransactionConnection,
   TransactionMode,
-} from "../api/connection.js";
-import type { InteractiveTransaction, TransactionOptions, WriteReceipt } from "../api/types.js";
-import { invalid } from "../errors.js";
-import { narrowed, type StatementResult, unpackResult } from "../format/command.js";
-import { classify } from "../sql/classify.js";
-import { isOn } from "../sql/fixed-pragmas.js";
-import { copyParams, type SqlParams } from "../values.js";
-import { parseControl } from "./control.js";
-import type { Enclosing, OuterWrites } from "./outer-writes.js";
+} from "../api/connection.ts";
+import type { InteractiveTransaction, TransactionOptions, WriteReceipt } from "../api/types.ts";
+import { invalid } from "../errors.ts";
+import { narrowed, type StatementResult, unpackResult } from "../format/command.ts";
+import { classify } from "../sql/classify.ts";
+import { isOn } from "../sql/fixed-pragmas.ts";
+import { copyParams, type SqlParams } from "../values.ts";
+import { parseControl } from "./control.ts";
+import type { Enclosing, OuterWrites } from "./outer-writes.ts";
 
 type Source = { connect(options: ConnectionOptions): TransactionConnection };
 type Callback<T> = (tx: InteractiveTransaction) => T | PromiseLike<T>;

@@ -1,14 +1,14 @@
-import { invariant } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { notLeaderOf } from "../../replication/mode/term-fence.js";
-import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
-import { type Cancel, delay } from "../../runtime/index.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { Committed } from "../api/connection.js";
-import { fromRejection, sqliteCodeOf } from "../errors.js";
-import { ownTimeZone } from "../file/time-zone.js";
-import type { PackedResult } from "../format/command.js";
-import type { ConnectionState } from "../format/execution.js";
+import { invariant } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { notLeaderOf } from "../../replication/mode/term-fence.ts";
+import { COORDINATE_ACTION } from "../../replication/mode/write-gate.ts";
+import { type Cancel, delay } from "../../runtime/index.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import type { Committed } from "../api/connection.ts";
+import { fromRejection, sqliteCodeOf } from "../errors.ts";
+import { ownTimeZone } from "../file/time-zone.ts";
+import type { PackedResult } from "../format/command.ts";
+import type { ConnectionState } from "../format/execution.ts";
 import {
   type BeginRequest,
   type BeginResponse,
@@ -21,12 +21,12 @@ import {
   lostTransaction,
   type StatementRequest,
   type StatementResponse,
-} from "../format/gate-protocol.js";
-import type { TimeZone } from "../format/time-zone.js";
-import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.js";
-import { pack, parse, type SqlParams, stringify } from "../values.js";
-import type { ConnectionDeps } from "./deps.js";
-import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.js";
+} from "../format/gate-protocol.ts";
+import type { TimeZone } from "../format/time-zone.ts";
+import { ENTRY_LIMITS, SQLITE_LIMITS } from "../limits.ts";
+import { pack, parse, type SqlParams, stringify } from "../values.ts";
+import type { ConnectionDeps } from "./deps.ts";
+import { type LongCall, SilentLeader, sendLongWrite, whileLeaderWorks } from "./long-call.ts";
 
 const LEADER_POLL_MS = 25;
 const RESPONSE_MS = 500;

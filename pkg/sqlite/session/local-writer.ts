@@ -1,12 +1,12 @@
-import type { Position } from "../../base/index.js";
-import type { AnyReplicator } from "../../replication/client/index.js";
-import type { RuntimeDeps } from "../../runtime/index.js";
-import type { Remote } from "../../threads/thread-calls.js";
-import type { LocalBegin } from "../format/gate-protocol.js";
-import { LOCAL_RULES } from "../format/local-rules.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { StatementCounter } from "../statement-counter.js";
-import type { LocalHandlers } from "../writer/local-transactions.js";
+import type { Position } from "../../base/index.ts";
+import type { AnyReplicator } from "../../replication/client/index.ts";
+import type { RuntimeDeps } from "../../runtime/index.ts";
+import type { Remote } from "../../threads/thread-calls.ts";
+import type { LocalBegin } from "../format/gate-protocol.ts";
+import { LOCAL_RULES } from "../format/local-rules.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { StatementCounter } from "../statement-counter.ts";
+import type { LocalHandlers } from "../writer/local-transactions.ts";
 
 interface LocalWriterDeps extends Pick<RuntimeDeps, "clock" | "timers"> {
   readonly replicator: Pick<AnyReplicator, "read">;

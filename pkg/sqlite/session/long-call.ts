@@ -1,14 +1,14 @@
-import { onAbort } from "../../base/on-abort.js";
-import { GENERATED_PREFIX } from "../../replication/attempt.js";
-import { type ErrorDetails, ReplicationError } from "../../replication/errors.js";
-import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/mode/large-entries.js";
-import { COORDINATE_ACTION } from "../../replication/mode/write-gate.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { WriteReceipt } from "../api/types.js";
-import type { GateRequest, WriteClaim } from "../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { ConnectionDeps } from "./deps.js";
-import { resolveOutcome } from "./retries.js";
+import { onAbort } from "../../base/on-abort.ts";
+import { GENERATED_PREFIX } from "../../replication/attempt.ts";
+import { type ErrorDetails, ReplicationError } from "../../replication/errors.ts";
+import { extraTimeoutMs, GRACE_MS_MAX } from "../../replication/mode/large-entries.ts";
+import { COORDINATE_ACTION } from "../../replication/mode/write-gate.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import type { WriteReceipt } from "../api/types.ts";
+import type { GateRequest, WriteClaim } from "../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { ConnectionDeps } from "./deps.ts";
+import { resolveOutcome } from "./retries.ts";
 
 export interface LongCall {
   /** By which the gate knows the transaction or the write. */
@@ -20,11 +20,11 @@ export interface LongCall {
 }
 
 export class SilentLeader extends ReplicationError {
-  constructor(
-    readonly silence: string,
-    details: ErrorDetails,
-  ) {
+  readonly silence: string;
+
+  constructor(silence: string, details: ErrorDetails) {
     super("COMMIT_UNKNOWN", `the write may or may not take effect: ${silence}`, details);
+    this.silence = silence;
   }
 }
 

@@ -7,11 +7,11 @@
  */
 
 import { AsyncLocalStorage } from "node:async_hooks";
-import type { ApplyOptions } from "../../replication/replicator.js";
-import { delay, type Timers } from "../../runtime/index.js";
-import { invalid } from "../errors.js";
-import { lockedError } from "../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import type { ApplyOptions } from "../../replication/replicator.ts";
+import { delay, type Timers } from "../../runtime/index.ts";
+import { invalid } from "../errors.ts";
+import { lockedError } from "../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 const POLL_MS = 25;
 const FRAMES_MAX = 200;

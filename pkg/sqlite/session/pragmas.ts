@@ -1,7 +1,7 @@
-import { FLAG_DEFAULTS, type Flag } from "../format/execution.js";
-import { type StatementInfo, statementsOf } from "../sql/classify.js";
-import { isConnectionPragma, isFlag, isOn, WRITER_PRAGMAS } from "../sql/fixed-pragmas.js";
-import { withShadows } from "../sql/shadow-tables.js";
+import { FLAG_DEFAULTS, type Flag } from "../format/execution.ts";
+import { type StatementInfo, statementsOf } from "../sql/classify.ts";
+import { isConnectionPragma, isFlag, isOn, WRITER_PRAGMAS } from "../sql/fixed-pragmas.ts";
+import { withShadows } from "../sql/shadow-tables.ts";
 
 /** A longer timer would overflow. */
 const BUSY_MS_MAX = 2 ** 30;

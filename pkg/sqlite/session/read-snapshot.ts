@@ -1,12 +1,12 @@
 import { createHash } from "node:crypto";
-import type { Position } from "../../base/index.js";
-import type { PackedResult } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { StatementInfo } from "../sql/classify.js";
-import { type SqlParams, stringify } from "../values.js";
-import type { Session } from "../writer/executor.js";
-import type { LeaderTransaction } from "./leader-transaction.js";
-import type { BorrowedReader, Pinned, Readers } from "./readers.js";
+import type { Position } from "../../base/index.ts";
+import type { PackedResult } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { StatementInfo } from "../sql/classify.ts";
+import { type SqlParams, stringify } from "../values.ts";
+import type { Session } from "../writer/executor.ts";
+import type { LeaderTransaction } from "./leader-transaction.ts";
+import type { BorrowedReader, Pinned, Readers } from "./readers.ts";
 
 interface PastRead {
   readonly info: StatementInfo;

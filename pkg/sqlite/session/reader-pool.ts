@@ -1,16 +1,16 @@
-import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.js";
-import { type Connection, connect, type Statement } from "../file/connection.js";
-import { type Metadata, readMetadata } from "../file/metadata.js";
-import { describeStatement, readRows } from "../file/rows.js";
-import type { PackedResult } from "../format/command.js";
-import { lostTransaction } from "../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { StatementInfo } from "../sql/classify.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import type { SqlParams } from "../values.js";
-import type { Session } from "../writer/executor.js";
-import { type BorrowedReader, checkReaderCount, FILE_CLOSED, type Readers } from "./readers.js";
-import { type ResultRoom, resultCheck } from "./result-room.js";
+import { invalid, SqliteError, sqliteCodeOf, toStatementError } from "../errors.ts";
+import { type Connection, connect, type Statement } from "../file/connection.ts";
+import { type Metadata, readMetadata } from "../file/metadata.ts";
+import { describeStatement, readRows } from "../file/rows.ts";
+import type { PackedResult } from "../format/command.ts";
+import { lostTransaction } from "../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { StatementInfo } from "../sql/classify.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import type { SqlParams } from "../values.ts";
+import type { Session } from "../writer/executor.ts";
+import { type BorrowedReader, checkReaderCount, FILE_CLOSED, type Readers } from "./readers.ts";
+import { type ResultRoom, resultCheck } from "./result-room.ts";
 
 /** Readers beyond this many get a small page cache, because each of 256 could fill a large one. */
 const FULL_CACHES_MAX = 2;

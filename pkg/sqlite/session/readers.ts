@@ -1,11 +1,11 @@
-import type { Awaitable } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Metadata } from "../file/metadata.js";
-import type { PackedResult } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { StatementInfo } from "../sql/classify.js";
-import type { SqlParams } from "../values.js";
-import type { Session } from "../writer/executor.js";
+import type { Awaitable } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Metadata } from "../file/metadata.ts";
+import type { PackedResult } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { StatementInfo } from "../sql/classify.ts";
+import type { SqlParams } from "../values.ts";
+import type { Session } from "../writer/executor.ts";
 
 /** The state that a read transaction sees. */
 export type Pinned = Pick<Metadata, "position" | "commandIndex">;

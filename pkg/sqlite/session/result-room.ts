@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/errors.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 /** The memory of a row and of a value besides their content. */
 const ROW_BYTES = 32;

@@ -1,5 +1,5 @@
-import type { Column, ConnectionResult } from "../api/connection.js";
-import type { PackedResult } from "../format/command.js";
+import type { Column, ConnectionResult } from "../api/connection.ts";
+import type { PackedResult } from "../format/command.ts";
 
 export const NO_RESULT = toResult([0, 0]);
 

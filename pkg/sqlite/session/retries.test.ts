@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { ReplicationError } from "../../replication/errors.js";
-import { SqliteError } from "../errors.js";
-import { resolveOutcome } from "./retries.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { SqliteError } from "../errors.ts";
+import { resolveOutcome } from "./retries.ts";
 
 const UNKNOWN = new ReplicationError("COMMIT_UNKNOWN", "no response");
 const REFUSED = new ReplicationError("NO_LEADER", "no leader");

@@ -1,8 +1,8 @@
-import { ReplicationError } from "../../replication/errors.js";
-import { delay } from "../../runtime/index.js";
-import { SqliteError } from "../errors.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { ConnectionDeps } from "./deps.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { delay } from "../../runtime/index.ts";
+import { SqliteError } from "../errors.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { ConnectionDeps } from "./deps.ts";
 
 /** @param mayRepeat - receives the durations of all attempts, and of the one that has failed */
 export async function retry<T>(

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Replicator } from "../../replication/index.js";
-import { commandChecksum, encodeCommand, HEADER_BYTES } from "../format/command.js";
-import { DISPLACED } from "../format/execution.js";
-import { Sender } from "./sender.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Replicator } from "../../replication/index.ts";
+import { commandChecksum, encodeCommand, HEADER_BYTES } from "../format/command.ts";
+import { DISPLACED } from "../format/execution.ts";
+import { Sender } from "./sender.ts";
 
 // Only a leader that runs 0.5.0 displaces a write, and only in a race with an election.
 it.each([

@@ -1,24 +1,24 @@
 import { createHash } from "node:crypto";
-import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Replicator } from "../../replication/index.js";
-import type { WriteRouting } from "../../replication/write-routing.js";
-import { KEY_REUSED } from "../../state-machine/idempotency-cache.js";
-import type { CommandOptions } from "../../state-machine/replicated-state-machine.js";
-import type { WriteReceipt } from "../api/types.js";
-import { fromRejection } from "../errors.js";
-import { ownTimeZone } from "../file/time-zone.js";
+import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Replicator } from "../../replication/index.ts";
+import type { WriteRouting } from "../../replication/write-routing.ts";
+import { KEY_REUSED } from "../../state-machine/idempotency-cache.ts";
+import type { CommandOptions } from "../../state-machine/replicated-state-machine.ts";
+import type { WriteReceipt } from "../api/types.ts";
+import { fromRejection } from "../errors.ts";
+import { ownTimeZone } from "../file/time-zone.ts";
 import {
   type CommandBody,
   encodeCommand,
   hasChecksum,
   SQLITE_COMMAND,
   setCallerZone,
-} from "../format/command.js";
-import { DISPLACED } from "../format/execution.js";
-import type { WriteClaim } from "../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { parse } from "../values.js";
+} from "../format/command.ts";
+import { DISPLACED } from "../format/execution.ts";
+import type { WriteClaim } from "../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { parse } from "../values.ts";
 
 function routingOf({ transaction, keepalive }: WriteClaim): WriteRouting {
   return {

@@ -1,8 +1,8 @@
 import Database from "better-sqlite3";
 import Libsql from "libsql";
 import { expect, it } from "vitest";
-import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../../test/support/sqlite/blob-patterns.js";
-import { matchBlobsAsText, tablesOfPatterns, withoutConversions } from "./blob-patterns.js";
+import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../../test/support/sqlite/blob-patterns.ts";
+import { matchBlobsAsText, tablesOfPatterns, withoutConversions } from "./blob-patterns.ts";
 
 function rewriterOn(db: Database.Database) {
   const columnsOf = (table: string) => {

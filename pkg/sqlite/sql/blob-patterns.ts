@@ -4,8 +4,8 @@
  * changes no other value's result, but no index serves it, so the declared types limit the rewriting.
  */
 
-import { tableNames } from "./table-names.js";
-import { closingParenthesis, type Token, tokenize } from "./tokens.js";
+import { tableNames } from "./table-names.ts";
+import { closingParenthesis, type Token, tokenize } from "./tokens.ts";
 
 export interface DeclaredColumn {
   readonly name: string;

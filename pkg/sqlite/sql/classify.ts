@@ -3,10 +3,10 @@
  * because a transaction function creates its statements there.
  */
 
-import { invalid, notReplicable } from "../errors.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
-import { ignoredPragma, temporaryPragma, unavailableSetting } from "./ignored-pragmas.js";
+import { invalid, notReplicable } from "../errors.ts";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.ts";
+import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.ts";
+import { ignoredPragma, temporaryPragma, unavailableSetting } from "./ignored-pragmas.ts";
 import {
   FILE_TABLE,
   findFileTable,
@@ -17,21 +17,21 @@ import {
   REPORTING_PRAGMAS,
   SCHEMA_PRAGMAS,
   timeZoneError,
-} from "./local-state.js";
+} from "./local-state.ts";
 import {
   END_SCHEMA_EDITS,
   SCHEMA_EDIT_LEVEL,
   schemaRowsError,
   writesSchemaTable,
-} from "./schema-writes.js";
-import { StatementCache } from "./statement-cache.js";
+} from "./schema-writes.ts";
+import { StatementCache } from "./statement-cache.ts";
 import {
   closingParenthesis,
   leadingWords,
   scanStatements,
   scanTokens,
   type Token,
-} from "./tokens.js";
+} from "./tokens.ts";
 
 export interface StatementInfo {
   readonly sql: string;

@@ -1,7 +1,7 @@
 /** The pragmas that applications set when they connect, and whose values the node decides. */
 
-import { FLAG_DEFAULTS, type Flag } from "../format/execution.js";
-import { SQLITE_LIMITS } from "../limits.js";
+import { FLAG_DEFAULTS, type Flag } from "../format/execution.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 /** Hints that change no result. The log, and not `synchronous`, makes a write durable. */
 const HINTS = `synchronous cache_size cache_spill temp_store mmap_size threads wal_autocheckpoint

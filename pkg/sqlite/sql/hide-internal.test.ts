@@ -1,8 +1,8 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { createInternalTables } from "../file/metadata.js";
-import { classify } from "./classify.js";
-import { hideInternal } from "./hide-internal.js";
+import { createInternalTables } from "../file/metadata.ts";
+import { classify } from "./classify.ts";
+import { hideInternal } from "./hide-internal.ts";
 
 it.each([
   "SELECT * FROM sqlite_master",

@@ -1,9 +1,9 @@
 /** Schema tools would try to drop or rename the internal tables, so reads of the catalog omit them. */
 
-import { classify, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
-import { INTERNAL_PREFIX } from "./local-state.js";
-import { withShadows } from "./shadow-tables.js";
-import type { Token } from "./tokens.js";
+import { classify, pragmaOf, type StatementInfo, statementsOf } from "./classify.ts";
+import { INTERNAL_PREFIX } from "./local-state.ts";
+import { withShadows } from "./shadow-tables.ts";
+import type { Token } from "./tokens.ts";
 
 const CATALOG = /^(sqlite_(temp_)?(master|schema)|pragma_table_list)$/;
 const MENTION = /sqlite_(temp_)?(master|schema)|table_list/i;

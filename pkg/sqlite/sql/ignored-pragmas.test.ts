@@ -1,8 +1,8 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { classify, classifyWrite } from "./classify.js";
-import { isConnectionPragma } from "./fixed-pragmas.js";
-import { parseMigration } from "./migration-script.js";
+import { classify, classifyWrite } from "./classify.ts";
+import { isConnectionPragma } from "./fixed-pragmas.ts";
+import { parseMigration } from "./migration-script.ts";
 
 const NAMES = (new Database().pragma("pragma_list") as { name: string }[])
   .map(({ name }) => name)

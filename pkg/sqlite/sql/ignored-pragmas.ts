@@ -3,8 +3,8 @@
  * so only a migration script, which is logged as text, needs `IGNORED_PRAGMAS_LEVEL`.
  */
 
-import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.js";
-import { REPORTING_PRAGMAS } from "./local-state.js";
+import { fixedPragma, isConnectionPragma, isOn, NO_ROWS } from "./fixed-pragmas.ts";
+import { REPORTING_PRAGMAS } from "./local-state.ts";
 
 export const IGNORED_PRAGMAS_LEVEL = 11;
 

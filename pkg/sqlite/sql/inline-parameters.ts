@@ -1,5 +1,5 @@
-import type { SqlParam, SqlParams } from "../values.js";
-import { scanTokens } from "./tokens.js";
+import type { SqlParam, SqlParams } from "../values.ts";
+import { scanTokens } from "./tokens.ts";
 
 const PARAMETER = /\?\d*|[:@#$][\w$\u0080-\uffff]+/y;
 /** A character that would form one token with an adjacent literal. */

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { classify } from "./classify.js";
-import { splitStatements, textOf, tokenize } from "./tokens.js";
+import { classify } from "./classify.ts";
+import { splitStatements, textOf, tokenize } from "./tokens.ts";
 
 const ROW = "(-1.5e+3, 'it''s, (;', NULL, x'00')";
 const rows = (middle: string, separator = ", "): string =>

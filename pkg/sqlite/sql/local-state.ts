@@ -1,8 +1,8 @@
 /** The names through which SQL can reach state that differs between replicas. */
 
-import { notReplicable } from "../errors.js";
-import { tableNames } from "./table-names.js";
-import { closingParenthesis, leadingWords, type Token } from "./tokens.js";
+import { notReplicable } from "../errors.ts";
+import { tableNames } from "./table-names.ts";
+import { closingParenthesis, leadingWords, type Token } from "./tokens.ts";
 
 const setOf = (names: string): ReadonlySet<string> => new Set(names.split(/\s+/));
 

@@ -1,9 +1,9 @@
 import { createHash } from "node:crypto";
-import { ReplicationError } from "../../replication/errors.js";
-import { invalid, notReplicable } from "../errors.js";
-import { classifyScripted, pragmaOf, type StatementInfo, statementsOf } from "./classify.js";
-import { IGNORED_PRAGMAS_LEVEL } from "./ignored-pragmas.js";
-import { leadingWords, textOf } from "./tokens.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { invalid, notReplicable } from "../errors.ts";
+import { classifyScripted, pragmaOf, type StatementInfo, statementsOf } from "./classify.ts";
+import { IGNORED_PRAGMAS_LEVEL } from "./ignored-pragmas.ts";
+import { leadingWords, textOf } from "./tokens.ts";
 
 export interface MigrationScript {
   readonly steps: readonly (StatementInfo | { readonly legacyAlterTable: boolean })[];

@@ -1,8 +1,8 @@
 /** SQLite's parameter numbers and full names. better-sqlite3 exposes neither. */
 
-import { SqliteError } from "../errors.js";
-import type { SqlParam, SqlParams } from "../values.js";
-import type { Token } from "./tokens.js";
+import { SqliteError } from "../errors.ts";
+import type { SqlParam, SqlParams } from "../values.ts";
+import type { Token } from "./tokens.ts";
 
 /** `SQLITE_MAX_VARIABLE_NUMBER` */
 export const PARAMETERS_MAX = 32_766;

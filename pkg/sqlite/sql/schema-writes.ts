@@ -1,7 +1,7 @@
 /** Recognizes the statements that `PRAGMA writable_schema` permits. */
 
-import { notReplicable } from "../errors.js";
-import { closingParenthesis, type Token } from "./tokens.js";
+import { notReplicable } from "../errors.ts";
+import { closingParenthesis, type Token } from "./tokens.ts";
 
 /** The first format level at which `sqlite_schema.sql` can be updated. */
 export const SCHEMA_EDIT_LEVEL = 12;

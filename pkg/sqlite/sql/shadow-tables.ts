@@ -1,5 +1,5 @@
-import { classify, type StatementInfo } from "./classify.js";
-import type { Token } from "./tokens.js";
+import { classify, type StatementInfo } from "./classify.ts";
+import type { Token } from "./tokens.ts";
 
 /** Queries, by the name of the table that each replaces. */
 type Shadows = ReadonlyMap<string, string>;

@@ -1,4 +1,4 @@
-import { SQLITE_LIMITS } from "../limits.js";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 /** A bounded map whose keys are SQL texts. */
 export class StatementCache<T> extends Map<string, T> {

@@ -1,4 +1,4 @@
-import { leadingWords, type Token } from "./tokens.js";
+import { leadingWords, type Token } from "./tokens.ts";
 
 const BEFORE_TABLE =
   /^(join|into|update|table|view|exists|in|on|to|references|analyze|reindex|rollback|abort|replace|fail|ignore|\.)$/;

@@ -1,6 +1,6 @@
-import { isTemporary } from "./classify.js";
-import { tableNames } from "./table-names.js";
-import { closingParenthesis, type Token, tokenize } from "./tokens.js";
+import { isTemporary } from "./classify.ts";
+import { tableNames } from "./table-names.ts";
+import { closingParenthesis, type Token, tokenize } from "./tokens.ts";
 
 export interface TableUse {
   readonly name: string;

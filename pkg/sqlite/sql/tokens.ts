@@ -1,6 +1,6 @@
 /** A lexer with SQLite's rules for quotes and comments. better-sqlite3 exposes no authorizer. */
 
-import { type BulkData, bulkDataAfter } from "./literal-lists.js";
+import { type BulkData, bulkDataAfter } from "./literal-lists.ts";
 
 export interface Token {
   /** An unquoted word in lower case, or a punctuation character. Empty for a quoted token. */

@@ -3,11 +3,11 @@
  * every backup like any other write. The chunks wait in a table until the last entry installs them.
  */
 
-import { ReplicationError } from "../../replication/errors.js";
-import { schemaObjects } from "../file/catalog.js";
-import type { Connection } from "../file/connection.js";
-import { appliedMigrations, type Metadata } from "../file/metadata.js";
-import { ENTRY_LIMITS } from "../limits.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { schemaObjects } from "../file/catalog.ts";
+import type { Connection } from "../file/connection.ts";
+import { appliedMigrations, type Metadata } from "../file/metadata.ts";
+import { ENTRY_LIMITS } from "../limits.ts";
 
 /** Rejects a write during an adoption, or discards an adoption that its sender has abandoned. */
 export function checkNoUpload(metadata: Metadata, nowMs: number): void {

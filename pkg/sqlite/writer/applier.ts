@@ -1,52 +1,52 @@
 import { crc32 } from "node:zlib";
-import type { LogIndex, Position } from "../../base/index.js";
-import { isAccepted } from "../../replication/outcomes/outcome-files.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import { isAccepted } from "../../replication/outcomes/outcome-files.ts";
 import {
   matchesOutcome,
   type OutcomeLog,
   outcomeKey,
-} from "../../replication/outcomes/outcome-log.js";
-import type { ApplyResult, Entry } from "../../replication/ports/index.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.js";
-import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
+} from "../../replication/outcomes/outcome-log.ts";
+import type { ApplyResult, Entry } from "../../replication/ports/index.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { malformedCommand, resultUnavailable } from "../../state-machine/check-results.ts";
+import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.ts";
 import {
   type Admission,
   Deduplicator,
   type RetryRules,
   settle,
-} from "../../state-machine/deduplicate.js";
-import { readLevelEntry } from "../../state-machine/versions.js";
-import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
-import { type Connection, libraryVersion, type Statement } from "../file/connection.js";
-import { isDiskFull } from "../file/files.js";
-import { formatOf, type Metadata, readMetadata } from "../file/metadata.js";
-import { CLIENT_FLAGS_LEVEL } from "../format/client-flags.js";
+} from "../../state-machine/deduplicate.ts";
+import { readLevelEntry } from "../../state-machine/versions.ts";
+import { OutcomeMismatch, type Rejection, sqliteCodeOf, toRejection } from "../errors.ts";
+import { type Connection, libraryVersion, type Statement } from "../file/connection.ts";
+import { isDiskFull } from "../file/files.ts";
+import { formatOf, type Metadata, readMetadata } from "../file/metadata.ts";
+import { CLIENT_FLAGS_LEVEL } from "../format/client-flags.ts";
 import {
   type CommandBody,
   commandChecksum,
   decodeCommand,
   type SqliteCommand,
   senderVersion,
-} from "../format/command.js";
+} from "../format/command.ts";
 import {
   DISPLACED,
   DISPLACED_INDEX,
   EXECUTE_FIRST_LEVEL,
   type Execution,
   STALE,
-} from "../format/execution.js";
-import { FILES_LEVEL, type FilesEntry } from "../format/files.js";
-import { SERVED_LISTS_LEVEL, type ServedList, withServed } from "../format/served-list.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { FileWriter } from "./apply-files.js";
-import type { WriterCallbacks } from "./callbacks.js";
-import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.js";
-import { Executor } from "./executor.js";
-import { IMPORT_LEVEL, isImportBody, mayInstall, recordWrite } from "./import.js";
-import { isVacuum } from "./maintenance.js";
-import { type Outcome, Requests } from "./requests.js";
-import { hasAllParts } from "./transcript-parts.js";
+} from "../format/execution.ts";
+import { FILES_LEVEL, type FilesEntry } from "../format/files.ts";
+import { SERVED_LISTS_LEVEL, type ServedList, withServed } from "../format/served-list.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { FileWriter } from "./apply-files.ts";
+import type { WriterCallbacks } from "./callbacks.ts";
+import { type CommandContext, isPlainWrite, replayCommand, runCommand } from "./commands.ts";
+import { Executor } from "./executor.ts";
+import { IMPORT_LEVEL, isImportBody, mayInstall, recordWrite } from "./import.ts";
+import { isVacuum } from "./maintenance.ts";
+import { type Outcome, Requests } from "./requests.ts";
+import { hasAllParts } from "./transcript-parts.ts";
 
 interface Request extends CommandContext {
   readonly entry: Entry;

@@ -2,13 +2,13 @@ import { createHash } from "node:crypto";
 import { copyFileSync, readFileSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { withConnection } from "../file/connection.js";
-import { LoggedFiles } from "../file/file-tables.js";
-import { dropInternalTables, readMetadata } from "../file/metadata.js";
-import { sumOf } from "../format/file-digest.js";
-import { classify } from "../sql/classify.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { withConnection } from "../file/connection.ts";
+import { LoggedFiles } from "../file/file-tables.ts";
+import { dropInternalTables, readMetadata } from "../file/metadata.ts";
+import { sumOf } from "../format/file-digest.ts";
+import { classify } from "../sql/classify.ts";
 
 const hashOf = (text: string) => createHash("sha256").update(text).digest("base64url");
 

@@ -1,4 +1,4 @@
-import type { Connection, Statement } from "../file/connection.js";
+import type { Connection, Statement } from "../file/connection.ts";
 import {
   CorruptFiles,
   CUT_TABLES,
@@ -8,8 +8,8 @@ import {
   type LoggedFile,
   LoggedFiles,
   lazyStatements,
-} from "../file/file-tables.js";
-import type { Metadata } from "../file/metadata.js";
+} from "../file/file-tables.ts";
+import type { Metadata } from "../file/metadata.ts";
 import {
   CHECKSUMS_LEVEL,
   CUTS_LEVEL,
@@ -23,8 +23,8 @@ import {
   isRegular,
   NO_FILES,
   nameOf,
-} from "../format/files.js";
-import { bytesFrom, FileContents } from "./file-contents.js";
+} from "../format/files.ts";
+import { bytesFrom, FileContents } from "./file-contents.ts";
 
 /** These limits decide the content of the tables, so they are formats. */
 const DELETIONS_KEPT = 20_000;

@@ -1,11 +1,11 @@
 /** Builds the replica that an adoption or an import installs. */
 
 import { appendFileSync } from "node:fs";
-import { sqliteCodeOf } from "../errors.js";
-import { type Connection, selectColumn, withConnection } from "../file/connection.js";
-import { createFileTables, dropFileTables, fileTablesOf } from "../file/file-tables.js";
-import { createInternalTables, type Metadata } from "../file/metadata.js";
-import type { CommandBody } from "../format/command.js";
+import { sqliteCodeOf } from "../errors.ts";
+import { type Connection, selectColumn, withConnection } from "../file/connection.ts";
+import { createFileTables, dropFileTables, fileTablesOf } from "../file/file-tables.ts";
+import { createInternalTables, type Metadata } from "../file/metadata.ts";
+import type { CommandBody } from "../format/command.ts";
 
 const UPLOADED_CHUNKS = "SELECT bytes FROM _nornic_chunks WHERE number >= 0 ORDER BY number";
 const STAGED_CHUNKS = "SELECT bytes FROM _nornic_chunks WHERE number < 0 ORDER BY number DESC";

@@ -1,8 +1,8 @@
-import type { Logger } from "../../runtime/index.js";
-import type { FunctionCall } from "../api/transactions.js";
-import { type BlockingPort, receive, send } from "../blocking-port.js";
-import type { Packed } from "../values.js";
-import type { Completion, FromWriter, ToWriter } from "./messages.js";
+import type { Logger } from "../../runtime/index.ts";
+import type { FunctionCall } from "../api/transactions.ts";
+import { type BlockingPort, receive, send } from "../blocking-port.ts";
+import type { Packed } from "../values.ts";
+import type { Completion, FromWriter, ToWriter } from "./messages.ts";
 
 /** The writer's synchronous calls to the application's thread. */
 export interface WriterCallbacks {

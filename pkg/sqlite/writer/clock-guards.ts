@@ -4,11 +4,11 @@
  * Temporary triggers on the few tables with such expressions restore the check.
  */
 
-import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { TIME_FUNCTIONS } from "../sql/local-state.js";
-import { closingParenthesis, quoteName, type Token, textOf, tokenize } from "../sql/tokens.js";
+import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.ts";
+import { TIME_FUNCTIONS } from "../sql/local-state.ts";
+import { closingParenthesis, quoteName, type Token, textOf, tokenize } from "../sql/tokens.ts";
 
 export interface ParsedObject extends SchemaObject {
   readonly tokens: readonly Token[];

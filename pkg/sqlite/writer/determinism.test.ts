@@ -1,10 +1,10 @@
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { Entries, type PlainCommand } from "../../../test/contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { contentOf } from "../../../test/support/sqlite/workload.js";
-import { checkLasting, classify, classifyWrite } from "../sql/classify.js";
-import type { SqlParam } from "../values.js";
+import { Entries, type PlainCommand } from "../../../test/contract/entries.ts";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { contentOf } from "../../../test/support/sqlite/workload.ts";
+import { checkLasting, classify, classifyWrite } from "../sql/classify.ts";
+import type { SqlParam } from "../values.ts";
 
 const MAX = "9223372036854775807";
 const Timestamp = "2020-02-29T03:04:05.678Z";

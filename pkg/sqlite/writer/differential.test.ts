@@ -1,13 +1,13 @@
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
 import {
   contentOf,
   generateBatch,
   Oracle,
   SCHEMA,
   seeded,
-} from "../../../test/support/sqlite/workload.js";
+} from "../../../test/support/sqlite/workload.ts";
 
 const COUNT = Number(process.env.SQL_STATEMENTS ?? 1_500);
 const SEED = Number(process.env.SQL_SEED ?? 1);

@@ -1,20 +1,20 @@
 import { type Cipheriv, createCipheriv, createHash } from "node:crypto";
-import { notReplicable, SqliteError } from "../errors.js";
-import { type Connection, connect, type Statement } from "../file/connection.js";
-import { notUtcError, probeTimeZone, TIME_ZONE_LEVEL } from "../file/time-zone.js";
-import { SEED_BYTES } from "../format/command.js";
-import { EXECUTE_FIRST_LEVEL } from "../format/execution.js";
-import { type TimeZone, UNKNOWN_ZONE, UTC } from "../format/time-zone.js";
-import { ENTRY_LIMITS } from "../limits.js";
-import { needsUpgrade } from "../sql/classify.js";
+import { notReplicable, SqliteError } from "../errors.ts";
+import { type Connection, connect, type Statement } from "../file/connection.ts";
+import { notUtcError, probeTimeZone, TIME_ZONE_LEVEL } from "../file/time-zone.ts";
+import { SEED_BYTES } from "../format/command.ts";
+import { EXECUTE_FIRST_LEVEL } from "../format/execution.ts";
+import { type TimeZone, UNKNOWN_ZONE, UTC } from "../format/time-zone.ts";
+import { ENTRY_LIMITS } from "../limits.ts";
+import { needsUpgrade } from "../sql/classify.ts";
 import {
   LOCAL_FUNCTIONS,
   localValueError,
   TIME_FUNCTIONS,
   timeZoneError,
-} from "../sql/local-state.js";
-import { timeFunction } from "./stored-times.js";
-import { modifiersInUtc } from "./zone-modifiers.js";
+} from "../sql/local-state.ts";
+import { timeFunction } from "./stored-times.ts";
+import { modifiersInUtc } from "./zone-modifiers.ts";
 
 export interface EntryContext {
   readonly index: number;

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../replication/errors.js";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   FailedStatement,
   notReplicable,
@@ -6,41 +6,41 @@ import {
   SqliteError,
   sqliteCodeOf,
   toRejection,
-} from "../errors.js";
+} from "../errors.ts";
 import {
   type Connection,
   defineRegexp,
   type Statement,
   selectColumn,
   withWritableSchema,
-} from "../file/connection.js";
-import { REGEXP_LEVEL } from "../file/regexp.js";
-import { describeOrigins, describeStatement, readRows } from "../file/rows.js";
-import type { PackedResult } from "../format/command.js";
+} from "../file/connection.ts";
+import { REGEXP_LEVEL } from "../file/regexp.ts";
+import { describeOrigins, describeStatement, readRows } from "../file/rows.ts";
+import type { PackedResult } from "../format/command.ts";
 import {
   type ConnectionState,
   EXECUTE_FIRST_LEVEL,
   FLAG_DEFAULTS,
   type Flag,
-} from "../format/execution.js";
-import { ENTRY_LIMITS } from "../limits.js";
-import { callsChanges, countsChanges, needsUpgrade, type StatementInfo } from "../sql/classify.js";
-import { SCHEMA_EDIT_LEVEL } from "../sql/schema-writes.js";
-import { StatementCache } from "../sql/statement-cache.js";
-import { tokenize } from "../sql/tokens.js";
-import { checkParams, narrow, type SqlParams } from "../values.js";
-import { createClockGuards, dropClockGuards } from "./clock-guards.js";
-import { EntryFunctions } from "./entry-functions.js";
-import { optimize, publishStatistics, truncateFiles } from "./maintenance.js";
-import { createRowidGuards, dropRowidGuards, STABLE_ROWIDS_LEVEL } from "./rowid-guards.js";
-import { editSchema } from "./schema-edit.js";
-import { SchemaInfo } from "./schema-info.js";
+} from "../format/execution.ts";
+import { ENTRY_LIMITS } from "../limits.ts";
+import { callsChanges, countsChanges, needsUpgrade, type StatementInfo } from "../sql/classify.ts";
+import { SCHEMA_EDIT_LEVEL } from "../sql/schema-writes.ts";
+import { StatementCache } from "../sql/statement-cache.ts";
+import { tokenize } from "../sql/tokens.ts";
+import { checkParams, narrow, type SqlParams } from "../values.ts";
+import { createClockGuards, dropClockGuards } from "./clock-guards.ts";
+import { EntryFunctions } from "./entry-functions.ts";
+import { optimize, publishStatistics, truncateFiles } from "./maintenance.ts";
+import { createRowidGuards, dropRowidGuards, STABLE_ROWIDS_LEVEL } from "./rowid-guards.ts";
+import { editSchema } from "./schema-edit.ts";
+import { SchemaInfo } from "./schema-info.ts";
 import {
   CLEAN_TEMPORARIES_LEVEL,
   checkDroppable,
   dropTemporaries,
   resetTemporaryDatabase,
-} from "./temporaries.js";
+} from "./temporaries.ts";
 
 /** The values of `last_insert_rowid()` and `changes()`. They are replicated state. */
 export interface Session {

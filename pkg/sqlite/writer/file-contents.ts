@@ -1,6 +1,6 @@
 /** Stores the bytes of an application's files: chunks by their hash, and the pieces of patched files. */
 
-import type { Connection, Statement } from "../file/connection.js";
+import type { Connection, Statement } from "../file/connection.ts";
 import {
   blockChecksum,
   type LoggedFiles,
@@ -8,8 +8,8 @@ import {
   PIECE,
   SLOTS,
   slotOfBlock,
-} from "../file/file-tables.js";
-import { chunkCount, sumOf } from "../format/file-digest.js";
+} from "../file/file-tables.ts";
+import { chunkCount, sumOf } from "../format/file-digest.ts";
 import {
   chunksOf,
   FILE_BLOCK_BYTES,
@@ -17,7 +17,7 @@ import {
   type FileContent,
   type FilePatch,
   type FilesEntry,
-} from "../format/files.js";
+} from "../format/files.ts";
 
 const END_SLOT = 2 ** 32 - 1;
 /** To hash more would stall the apply. Such a patch is left to the hashes of its chunks, and the scrub. */

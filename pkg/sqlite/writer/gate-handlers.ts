@@ -2,9 +2,9 @@ import {
   type PackedEntries,
   packEntries,
   unpackEntries,
-} from "../../state-machine/packed-entries.js";
-import type { BeginRequest, StatementRequest } from "../format/gate-protocol.js";
-import type { Writer } from "./writer.js";
+} from "../../state-machine/packed-entries.ts";
+import type { BeginRequest, StatementRequest } from "../format/gate-protocol.ts";
+import type { Writer } from "./writer.ts";
 
 export type GateHandlers = ReturnType<typeof gateHandlers>;
 

@@ -1,11 +1,11 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { selectColumn, withConnection } from "../file/connection.js";
-import { readMetadata } from "../file/metadata.js";
-import { beforeImport } from "./import.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { selectColumn, withConnection } from "../file/connection.ts";
+import { readMetadata } from "../file/metadata.ts";
+import { beforeImport } from "./import.ts";
 
 function chunksOf(value: string): Buffer[] {
   const image = new Database(":memory:")

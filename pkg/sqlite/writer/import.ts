@@ -5,12 +5,12 @@
 
 import { constants, copyFileSync, existsSync, linkSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { ReplicationError } from "../../replication/errors.js";
-import { syncFileNow } from "../../runtime/node/sync-path.js";
-import { type Connection, withConnection } from "../file/connection.js";
-import { temporaryFile } from "../file/files.js";
-import type { Metadata } from "../file/metadata.js";
-import type { CommandBody, SqliteCommand } from "../format/command.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { syncFileNow } from "../../runtime/node/sync-path.ts";
+import { type Connection, withConnection } from "../file/connection.ts";
+import { temporaryFile } from "../file/files.ts";
+import type { Metadata } from "../file/metadata.ts";
+import type { CommandBody, SqliteCommand } from "../format/command.ts";
 
 export const IMPORT_LEVEL = 12;
 /** From this level, a command that has failed or changed nothing does not refuse an import. */

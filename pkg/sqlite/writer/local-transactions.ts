@@ -1,14 +1,14 @@
-import { messageOf } from "../../base/message-of.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { messageOf } from "../../base/message-of.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   type LocalBegin,
   type LocalStatement,
   lostResponse,
   lostTransaction,
   type StatementResponse,
-} from "../format/gate-protocol.js";
-import { LOCAL_RULES } from "../format/local-rules.js";
-import type { Writer } from "./writer.js";
+} from "../format/gate-protocol.ts";
+import { LOCAL_RULES } from "../format/local-rules.ts";
+import type { Writer } from "./writer.ts";
 
 export type LocalHandlers = ReturnType<typeof localHandlers>;
 

@@ -1,14 +1,14 @@
 /** VACUUM and the statistics of the query planner. */
 
 import { statfsSync } from "node:fs";
-import { invalid, SqliteError, sqliteCodeOf } from "../errors.js";
-import { describeObject, storedTables } from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import type { CommandBody } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { classify } from "../sql/classify.js";
-import { FILE_TABLE_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
+import { invalid, SqliteError, sqliteCodeOf } from "../errors.ts";
+import { describeObject, storedTables } from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import type { CommandBody } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { classify } from "../sql/classify.ts";
+import { FILE_TABLE_PREFIX } from "../sql/local-state.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 /** As in SQLite, statistics are stale once a table has grown or shrunk by this factor. */
 const STALE_FACTOR = 10;

@@ -1,9 +1,9 @@
 /** Messages on the blocking channel, through which the writer calls the application's thread. */
 
-import type { Logger } from "../../runtime/index.js";
-import type { FunctionCall } from "../api/transactions.js";
-import type { Rejection } from "../errors.js";
-import type { Packed } from "../values.js";
+import type { Logger } from "../../runtime/index.ts";
+import type { FunctionCall } from "../api/transactions.ts";
+import type { Rejection } from "../errors.ts";
+import type { Packed } from "../values.ts";
 
 /** An encoded result, or an error. */
 export type Completion = string | Rejection;

@@ -1,9 +1,9 @@
-import { invalid, SqliteError, sqliteCodeOf } from "../errors.js";
-import { storedTables } from "../file/catalog.js";
-import { type Connection, selectAll } from "../file/connection.js";
-import { appliedMigrations } from "../file/metadata.js";
-import { editedMigration, migrationChecksum, parseMigration } from "../sql/migration-script.js";
-import type { Executor } from "./executor.js";
+import { invalid, SqliteError, sqliteCodeOf } from "../errors.ts";
+import { storedTables } from "../file/catalog.ts";
+import { type Connection, selectAll } from "../file/connection.ts";
+import { appliedMigrations } from "../file/metadata.ts";
+import { editedMigration, migrationChecksum, parseMigration } from "../sql/migration-script.ts";
+import type { Executor } from "./executor.ts";
 
 /**
  * Applies a migration unless it has been applied. The caller has begun an empty transaction, ends

@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import { ReplicationError } from "../../replication/errors.js";
-import { FailedStatement, invalid, toRejection } from "../errors.js";
-import type { PackedResult } from "../format/command.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { FailedStatement, invalid, toRejection } from "../errors.ts";
+import type { PackedResult } from "../format/command.ts";
 import {
   type ConnectionState,
   type Counters,
@@ -10,14 +10,14 @@ import {
   SCHEMA_RELOAD,
   type Step,
   type Transcript,
-} from "../format/execution.js";
-import { type TimeZone, UTC } from "../format/time-zone.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { classify, classifyWrite } from "../sql/classify.js";
-import { hasWritingCall } from "../sql/writing-call.js";
-import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.js";
-import type { Executor } from "./executor.js";
-import { TranscriptSize, transactionTooLarge } from "./transcript-size.js";
+} from "../format/execution.ts";
+import { type TimeZone, UTC } from "../format/time-zone.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { classify, classifyWrite } from "../sql/classify.ts";
+import { hasWritingCall } from "../sql/writing-call.ts";
+import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.ts";
+import type { Executor } from "./executor.ts";
+import { TranscriptSize, transactionTooLarge } from "./transcript-size.ts";
 
 /** Connections number their savepoints, so that no name collides with the writer's own. */
 const SAVEPOINT = /^(SAVEPOINT|RELEASE|ROLLBACK TO) s\d+$/;

@@ -1,11 +1,11 @@
-import type { ErrorCode } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/state-machine.js";
-import type { Admission } from "../../state-machine/deduplicate.js";
-import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
-import { type ChunkTable, RequestArchive } from "../../state-machine/request-archive.js";
-import type { Connection, Statement } from "../file/connection.js";
-import type { Metadata } from "../file/metadata.js";
-import { ENTRY_LIMITS } from "../limits.js";
+import type { ErrorCode } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/state-machine.ts";
+import type { Admission } from "../../state-machine/deduplicate.ts";
+import { IdempotencyCache } from "../../state-machine/idempotency-cache.ts";
+import { type ChunkTable, RequestArchive } from "../../state-machine/request-archive.ts";
+import type { Connection, Statement } from "../file/connection.ts";
+import type { Metadata } from "../file/metadata.ts";
+import { ENTRY_LIMITS } from "../limits.ts";
 
 const { requestsMax, shortResultCharsMax, longResultCharsMax } = ENTRY_LIMITS;
 

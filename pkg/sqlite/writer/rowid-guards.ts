@@ -4,10 +4,10 @@
  * that, so such a table has an empty one while VACUUM runs.
  */
 
-import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
+import { type ColumnInfo, describeObject, storedTables } from "../file/catalog.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 /** The first format level at which VACUUM keeps all rowids. */
 export const STABLE_ROWIDS_LEVEL = 10;

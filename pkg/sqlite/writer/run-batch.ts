@@ -1,15 +1,18 @@
-import { fromRejection, toRejection } from "../errors.js";
-import type { Batch } from "../format/batch.js";
-import type { BatchOutcome, PackedResult } from "../format/command.js";
-import { classify } from "../sql/classify.js";
-import { stringify } from "../values.js";
-import { checkResultSize, type Executor } from "./executor.js";
-import type { Recording } from "./recording.js";
+import { fromRejection, toRejection } from "../errors.ts";
+import type { Batch } from "../format/batch.ts";
+import type { BatchOutcome, PackedResult } from "../format/command.ts";
+import { classify } from "../sql/classify.ts";
+import { stringify } from "../values.ts";
+import { checkResultSize, type Executor } from "./executor.ts";
+import type { Recording } from "./recording.ts";
 
 /** A statement has failed. The client still receives the results of those before it. */
 export class FailedBatch extends Error {
-  constructor(readonly outcome: BatchOutcome) {
+  readonly outcome: BatchOutcome;
+
+  constructor(outcome: BatchOutcome) {
     super("a statement of the batch has failed");
+    this.outcome = outcome;
   }
 }
 

@@ -1,10 +1,10 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { contentOf } from "../../../test/support/sqlite/workload.js";
-import { Reader } from "../file/reader.js";
-import { checkLasting, classifyWrite } from "../sql/classify.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { command, outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { contentOf } from "../../../test/support/sqlite/workload.ts";
+import { Reader } from "../file/reader.ts";
+import { checkLasting, classifyWrite } from "../sql/classify.ts";
 
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY);
   CREATE TABLE t (a TEXT NOT NULL, b INT, c UNIQUE);

@@ -3,19 +3,19 @@
  * replica, so the result must pass the checks of CREATE and `integrity_check`.
  */
 
-import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
-import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.js";
+import { invalid, sqliteCodeOf, toRejection } from "../errors.ts";
+import { type ColumnInfo, describeObject, type SchemaObject } from "../file/catalog.ts";
 import {
   type Connection,
   selectAll,
   selectColumn,
   withConnection,
   withWritableSchema,
-} from "../file/connection.js";
-import { classifyWrite, type StatementInfo } from "../sql/classify.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
-import { requoteStrings } from "./clock-guards.js";
+} from "../file/connection.ts";
+import { classifyWrite, type StatementInfo } from "../sql/classify.ts";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName, tokenize } from "../sql/tokens.ts";
+import { requoteStrings } from "./clock-guards.ts";
 
 interface SchemaRow extends Omit<SchemaObject, "sql"> {
   readonly rowid: number;

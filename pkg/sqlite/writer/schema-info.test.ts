@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { SchemaInfo } from "./schema-info.js";
+import { SchemaInfo } from "./schema-info.ts";
 
 it("inspects only the changed objects, and finds what a full inspection finds", () => {
   const statements: unknown[] = [];

@@ -1,4 +1,4 @@
-import { notReplicable } from "../errors.js";
+import { notReplicable } from "../errors.ts";
 import {
   type ColumnInfo,
   describeObject,
@@ -6,11 +6,11 @@ import {
   ROWID_MAX,
   type SchemaObject,
   schemaObjects,
-} from "../file/catalog.js";
-import type { Connection, Statement } from "../file/connection.js";
-import { callsChanges, targetsOf, usesFail } from "../sql/classify.js";
-import { quoteName, tokenize } from "../sql/tokens.js";
-import { clockChecksOf, type ParsedObject } from "./clock-guards.js";
+} from "../file/catalog.ts";
+import type { Connection, Statement } from "../file/connection.ts";
+import { callsChanges, targetsOf, usesFail } from "../sql/classify.ts";
+import { quoteName, tokenize } from "../sql/tokens.ts";
+import { clockChecksOf, type ParsedObject } from "./clock-guards.ts";
 
 /** Everything here follows from the object's SQL text, so it outlives changes of other objects. */
 interface AnalyzedObject extends ParsedObject {

@@ -1,15 +1,15 @@
 import { crc32 } from "node:zlib";
-import { toLogIndex } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { firstRoundId } from "../../replication/attempt.js";
-import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { Clock, Random } from "../../runtime/index.js";
-import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.js";
-import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.js";
-import { isDiskFull } from "../file/files.js";
-import { type Batch, ROLLED_BACK } from "../format/batch.js";
+import { toLogIndex } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { firstRoundId } from "../../replication/attempt.ts";
+import { COMMAND_DATA_BYTES_MAX, replaceCommand } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Clock, Random } from "../../runtime/index.ts";
+import { type DecodedEntry, decodeEntry } from "../../state-machine/decode-entry.ts";
+import { invalid, type Rejection, sqliteCodeOf, toRejection } from "../errors.ts";
+import { isDiskFull } from "../file/files.ts";
+import { type Batch, ROLLED_BACK } from "../format/batch.ts";
 import {
   type CommandBody,
   callerZone,
@@ -19,7 +19,7 @@ import {
   narrowed,
   SEED_BYTES,
   type SqliteCommand,
-} from "../format/command.js";
+} from "../format/command.ts";
 import {
   type ConnectionState,
   decodeExecution,
@@ -29,7 +29,7 @@ import {
   encodeExecution,
   NOT_EXECUTED,
   withoutEffect,
-} from "../format/execution.js";
+} from "../format/execution.ts";
 import {
   type BeginRequest,
   type BeginResponse,
@@ -37,21 +37,21 @@ import {
   type LocalStatement,
   lostTransaction,
   type StatementResponse,
-} from "../format/gate-protocol.js";
-import { LOCAL_RULES } from "../format/local-rules.js";
-import type { TimeZone } from "../format/time-zone.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.js";
-import { checkNoUpload } from "./adopt.js";
-import type { Applier, HeldCommand } from "./applier.js";
-import { checkDeclared, isPlainWrite, runCommand } from "./commands.js";
-import { checkResultSize, type Session } from "./executor.js";
-import { isVacuum, tryVacuum } from "./maintenance.js";
-import type { Completion } from "./messages.js";
-import { Recording, replay } from "./recording.js";
-import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.js";
-import { splitTranscript } from "./transcript-parts.js";
-import { transactionTooLarge } from "./transcript-size.js";
+} from "../format/gate-protocol.ts";
+import { LOCAL_RULES } from "../format/local-rules.ts";
+import type { TimeZone } from "../format/time-zone.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { type Packed, pack, type SqlParams, stringify, unpack } from "../values.ts";
+import { checkNoUpload } from "./adopt.ts";
+import type { Applier, HeldCommand } from "./applier.ts";
+import { checkDeclared, isPlainWrite, runCommand } from "./commands.ts";
+import { checkResultSize, type Session } from "./executor.ts";
+import { isVacuum, tryVacuum } from "./maintenance.ts";
+import type { Completion } from "./messages.ts";
+import { Recording, replay } from "./recording.ts";
+import { FailedBatch, isPlainBatch, runBatch } from "./run-batch.ts";
+import { splitTranscript } from "./transcript-parts.ts";
+import { transactionTooLarge } from "./transcript-size.ts";
 
 /** The other kinds contain no SQL of the application. */
 const EXECUTED_KINDS = ["sql", "statement", "call", "migrate", "commit"];

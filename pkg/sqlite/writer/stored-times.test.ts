@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { timeFunction } from "./stored-times.js";
+import { timeFunction } from "./stored-times.ts";
 
 const DATES = ["0001", "1000", "1582", "1900", "1969", "2024", "2999"].flatMap((year) =>
   ["00", "01", "02", "04", "11", "12", "13"].flatMap((month) =>

@@ -1,6 +1,6 @@
 /** The fast paths of the replaced time functions, which a statement may call for every row. */
 
-import type { Connection, Statement } from "../file/connection.js";
+import type { Connection, Statement } from "../file/connection.ts";
 
 /** Matches every argument that may depend on the clock, the time zone or the SQLite version. */
 const NEEDS_CHECK = /now|subsec|localtime|utc|end of|weekday|(?<!:)24:/iu;

@@ -1,9 +1,9 @@
 /** Temporary objects end with their command, because a restart or a snapshot would not restore them. */
 
-import { notReplicable } from "../errors.js";
-import { type Connection, selectAll } from "../file/connection.js";
-import { INTERNAL_PREFIX } from "../sql/local-state.js";
-import { quoteName } from "../sql/tokens.js";
+import { notReplicable } from "../errors.ts";
+import { type Connection, selectAll } from "../file/connection.ts";
+import { INTERNAL_PREFIX } from "../sql/local-state.ts";
+import { quoteName } from "../sql/tokens.ts";
 
 /**
  * The first format level at which temporary objects leave nothing on the writer's connection, and

@@ -5,10 +5,10 @@
  */
 
 import { deflateRawSync, inflateRawSync } from "node:zlib";
-import { envelopeHead, envelopeTail } from "../../replication/command-envelope.js";
-import { toTimestamp } from "../../replication/payload.js";
-import { type Connection, selectColumn } from "../file/connection.js";
-import { encodeCommand, HEADER_BYTES } from "../format/command.js";
+import { envelopeHead, envelopeTail } from "../../replication/command-envelope.ts";
+import { toTimestamp } from "../../replication/payload.ts";
+import { type Connection, selectColumn } from "../file/connection.ts";
+import { encodeCommand, HEADER_BYTES } from "../format/command.ts";
 import {
   EXECUTED_COMMAND,
   type Execution,
@@ -17,8 +17,8 @@ import {
   joinSteps,
   splitSteps,
   type Transcript,
-} from "../format/execution.js";
-import { SQLITE_LIMITS } from "../limits.js";
+} from "../format/execution.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
 
 /** Negative numbers belong to an import. */
 const CLEAR = "DELETE FROM _nornic_chunks WHERE number >= 0";

@@ -1,9 +1,9 @@
 import { deflateRawSync } from "node:zlib";
-import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { hasAttachment, joinSteps, WINDOW_BYTES } from "../format/execution.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import type { Packed } from "../values.js";
+import { COMMAND_DATA_BYTES_MAX } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { hasAttachment, joinSteps, WINDOW_BYTES } from "../format/execution.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import type { Packed } from "../values.ts";
 
 /** Covers the error of compressing in segments, so that a transaction which fits is never refused. */
 const TOLERANCE_BYTES = 32 * 1024;

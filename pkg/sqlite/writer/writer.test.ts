@@ -2,9 +2,9 @@ import { copyFileSync, renameSync, rmSync } from "node:fs";
 import Database from "better-sqlite3";
 import Libsql from "libsql";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { Reader } from "../file/reader.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { Reader } from "../file/reader.ts";
 
 const ROWS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT 1000)";
 

@@ -1,29 +1,29 @@
 import { existsSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Position } from "../../base/index.js";
-import { invariant } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
-import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.js";
-import type { Evidence } from "../../replication/verification/core/review.js";
-import type { Clock, Random } from "../../runtime/index.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { volumeBytes } from "../../runtime/node/volume.js";
-import { numericPragma } from "../../state-machine/sqlite-file/file-size.js";
-import { makePrivate } from "../../state-machine/sqlite-file/make-private.js";
-import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
-import { checkSupported, type VersionedFormat } from "../../state-machine/versions.js";
-import { invalid, sqliteCodeOf, toRejection } from "../errors.js";
-import { findCorruption } from "../file/catalog.js";
+import type { Position } from "../../base/index.ts";
+import { invariant } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { OutcomeLog } from "../../replication/outcomes/outcome-log.ts";
+import { type ApplyResult, type Entry, StateMachineError } from "../../replication/ports/index.ts";
+import type { Evidence } from "../../replication/verification/core/review.ts";
+import type { Clock, Random } from "../../runtime/index.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { volumeBytes } from "../../runtime/node/volume.ts";
+import { numericPragma } from "../../state-machine/sqlite-file/file-size.ts";
+import { makePrivate } from "../../state-machine/sqlite-file/make-private.ts";
+import { OpenFiles } from "../../state-machine/sqlite-file/open-files.ts";
+import { checkSupported, type VersionedFormat } from "../../state-machine/versions.ts";
+import { invalid, sqliteCodeOf, toRejection } from "../errors.ts";
+import { findCorruption } from "../file/catalog.ts";
 import {
   type Connection,
   connect,
   libraryVersion,
   selectColumn,
   withConnection,
-} from "../file/connection.js";
+} from "../file/connection.ts";
 import {
   isFileError,
   recordClose,
@@ -33,17 +33,17 @@ import {
   toNodeFailure,
   toStorageError,
   wasWrittenSinceClose,
-} from "../file/files.js";
-import { createInternalTables, formatOf, type Metadata, readMetadata } from "../file/metadata.js";
-import type { CommandBody } from "../format/command.js";
-import { SQLITE_LIMITS } from "../limits.js";
-import { StatementCounter } from "../statement-counter.js";
-import { Applier } from "./applier.js";
-import { assemble } from "./assemble.js";
-import type { WriterCallbacks } from "./callbacks.js";
-import { keepReplaced } from "./import.js";
-import { dropRowidGuards } from "./rowid-guards.js";
-import { Speculation } from "./speculation.js";
+} from "../file/files.ts";
+import { createInternalTables, formatOf, type Metadata, readMetadata } from "../file/metadata.ts";
+import type { CommandBody } from "../format/command.ts";
+import { SQLITE_LIMITS } from "../limits.ts";
+import { StatementCounter } from "../statement-counter.ts";
+import { Applier } from "./applier.ts";
+import { assemble } from "./assemble.ts";
+import type { WriterCallbacks } from "./callbacks.ts";
+import { keepReplaced } from "./import.ts";
+import { dropRowidGuards } from "./rowid-guards.ts";
+import { Speculation } from "./speculation.ts";
 
 /** On a small volume, the WAL file is checkpointed when it takes this share. */
 const WAL_VOLUME_SHARE = 1 / 32;

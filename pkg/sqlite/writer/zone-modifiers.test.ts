@@ -1,10 +1,10 @@
 import Database from "better-sqlite3";
 import { afterEach, expect, it, onTestFinished, vi } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.js";
-import { ownTimeZone } from "../file/time-zone.js";
-import { setCallerZone } from "../format/command.js";
-import { UTC, zoneByte } from "../format/time-zone.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { outcomeOf, Replica, sqlCommand } from "../../../test/support/sqlite/replica.ts";
+import { ownTimeZone } from "../file/time-zone.ts";
+import { setCallerZone } from "../format/command.ts";
+import { UTC, zoneByte } from "../format/time-zone.ts";
 
 const TOKYO = "JST-9";
 /** Equal to UTC in winter. */

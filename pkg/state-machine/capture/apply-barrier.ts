@@ -1,4 +1,4 @@
-import type { Awaitable } from "../../base/index.js";
+import type { Awaitable } from "../../base/index.ts";
 
 /** Delays changes to the state while a snapshot reads it over several turns of the event loop. */
 export class ApplyBarrier {

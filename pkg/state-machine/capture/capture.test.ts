@@ -2,10 +2,10 @@ import { inspect } from "node:util";
 import { deserialize, serialize } from "node:v8";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { ApplicationState } from "../application-state.js";
-import { compare } from "./compare.js";
-import { copyAsDecoded, decodeState, encodeTable } from "./state-codec.js";
-import { runAtOnce } from "./steps.js";
+import { ApplicationState } from "../application-state.ts";
+import { compare } from "./compare.ts";
+import { copyAsDecoded, decodeState, encodeTable } from "./state-codec.ts";
+import { runAtOnce } from "./steps.ts";
 
 const leaf = fc.anything({
   maxDepth: 1,

@@ -1,6 +1,6 @@
 import { types } from "node:util";
-import { childrenOf, classOf, type Fields, isGetter, isObject, kindOf } from "./containers.js";
-import { OBJECTS_PER_STEP, type Steps } from "./steps.js";
+import { childrenOf, classOf, type Fields, isGetter, isObject, kindOf } from "./containers.ts";
+import { OBJECTS_PER_STEP, type Steps } from "./steps.ts";
 
 export interface Comparison {
   /** For example `state.jobs differs in its order`. Undefined if no code can tell the two apart. */

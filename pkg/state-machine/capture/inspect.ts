@@ -1,5 +1,5 @@
-import { childrenOf, classOf, isGetter, isObject, kindOf, type ObjectKind } from "./containers.js";
-import { OBJECTS_PER_STEP, type Steps } from "./steps.js";
+import { childrenOf, classOf, isGetter, isObject, kindOf, type ObjectKind } from "./containers.ts";
+import { OBJECTS_PER_STEP, type Steps } from "./steps.ts";
 
 /** What decides how a value is serialized, and whether the result must be verified. */
 export interface Inspection {

@@ -1,7 +1,7 @@
 import { types } from "node:util";
 import { deserialize, serialize } from "node:v8";
-import { emptyContainer, fill, isObject, kindOf } from "./containers.js";
-import { OBJECTS_PER_STEP, type Steps } from "./steps.js";
+import { emptyContainer, fill, isObject, kindOf } from "./containers.ts";
+import { OBJECTS_PER_STEP, type Steps } from "./steps.ts";
 
 /**
  * A state is stored in V8's serialization format, or from format level 8 as an object table. V8

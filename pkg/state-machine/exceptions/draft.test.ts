@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../test/support/index.js";
-import { Draft } from "./draft.js";
+import { seededRandom } from "../../../test/support/index.ts";
+import { Draft } from "./draft.ts";
 
 function create() {
   const items = [0, 1, 2].map((n) => ({ n }));

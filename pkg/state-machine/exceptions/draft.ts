@@ -1,5 +1,5 @@
 import { deserialize, serialize } from "node:v8";
-import { classOf, isObject, kindOf } from "../capture/containers.js";
+import { classOf, isObject, kindOf } from "../capture/containers.ts";
 
 type Collection = Map<unknown, unknown> | Set<unknown>;
 

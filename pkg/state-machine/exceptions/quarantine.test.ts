@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { Quarantine } from "./quarantine.js";
+import { Quarantine } from "./quarantine.ts";
 
 const json = (value) => Buffer.from(JSON.stringify(value));
 const POISON = { op: "set", key: 1 };

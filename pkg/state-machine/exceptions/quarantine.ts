@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import { envelopeFields } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Clock } from "../../runtime/index.js";
+import { envelopeFields } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 /** Rebuilds may exceed half of the time by this much, or by one rebuild if that takes longer. */
 const ALLOWANCE_MS = 2_000;

@@ -1,12 +1,12 @@
-import { type LogIndex, toLogIndex } from "../../base/index.js";
-import type { OutcomeLog } from "../../replication/outcomes/outcome-log.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { AnyDefinition, ApplicationState } from "../application-state.js";
-import { hashIfPossible, type InitialState } from "../initial-state.js";
-import { MachineState } from "../machine-state.js";
-import { totalBytes } from "../snapshot-codec.js";
-import type { SnapshotStore } from "../snapshot-store.js";
-import { contractError } from "../user-error.js";
+import { type LogIndex, toLogIndex } from "../../base/index.ts";
+import type { OutcomeLog } from "../../replication/outcomes/outcome-log.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { AnyDefinition, ApplicationState } from "../application-state.ts";
+import { hashIfPossible, type InitialState } from "../initial-state.ts";
+import { MachineState } from "../machine-state.ts";
+import { totalBytes } from "../snapshot-codec.ts";
+import type { SnapshotStore } from "../snapshot-store.ts";
+import { contractError } from "../user-error.ts";
 
 interface RebuildDeps {
   readonly store: SnapshotStore;

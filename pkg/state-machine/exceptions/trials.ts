@@ -1,11 +1,11 @@
-import { isPromiseLike } from "../../base/index.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { Clock } from "../../runtime/index.js";
-import type { AnyDefinition } from "../application-state.js";
-import { rejectionOf } from "../definition.js";
-import type { MachineState } from "../machine-state.js";
-import { CommandException, causesOf, refusePromise } from "../user-error.js";
-import { Draft } from "./draft.js";
+import { isPromiseLike } from "../../base/index.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Clock } from "../../runtime/index.ts";
+import type { AnyDefinition } from "../application-state.ts";
+import { rejectionOf } from "../definition.ts";
+import type { MachineState } from "../machine-state.ts";
+import { CommandException, causesOf, refusePromise } from "../user-error.ts";
+import { Draft } from "./draft.ts";
 
 /** The unit of cost is one value that a draft copies. */
 const TRIAL_COST = 20;

@@ -6,8 +6,8 @@ import { buffer } from "node:stream/consumers";
 import Database from "better-sqlite3";
 import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { NO_POSITION } from "../../base/index.js";
-import { FileSnapshots } from "./file-snapshots.js";
+import { NO_POSITION } from "../../base/index.ts";
+import { FileSnapshots } from "./file-snapshots.ts";
 
 function open(options: object = {}, pageBytes = 4096) {
   const directory = mkdtempSync(path.join(tmpdir(), "file-snapshots-"));

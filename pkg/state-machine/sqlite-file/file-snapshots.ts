@@ -1,13 +1,13 @@
 import { closeSync, fstatSync, openSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import { DEFAULT_LIMITS } from "../../replication/limits.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { freeBytes } from "../../runtime/node/volume.js";
-import { delay, type Timers } from "../../runtime/time.js";
-import type { SqliteConnection } from "./file-size.js";
-import { PageImage } from "./page-image.js";
-import { PinnedSnapshot } from "./pinned-snapshot.js";
+import { DEFAULT_LIMITS } from "../../replication/limits.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { freeBytes } from "../../runtime/node/volume.ts";
+import { delay, type Timers } from "../../runtime/time.ts";
+import type { SqliteConnection } from "./file-size.ts";
+import { PageImage } from "./page-image.ts";
+import { PinnedSnapshot } from "./pinned-snapshot.ts";
 
 const MIB = 1024 * 1024;
 /** Writes are slowed to the rate at which the spare disk space would last this long. */

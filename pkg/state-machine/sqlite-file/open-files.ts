@@ -1,5 +1,5 @@
 import { type BigIntStats, statSync } from "node:fs";
-import { StateMachineError } from "../../replication/ports/index.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
 
 const SUFFIXES = ["", "-wal", "-shm"];
 

@@ -4,8 +4,8 @@
  */
 
 import { closeSync, existsSync, openSync, readSync } from "node:fs";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { fileBytes, numericPragma, type SqliteConnection } from "./file-size.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { fileBytes, numericPragma, type SqliteConnection } from "./file-size.ts";
 
 const WAL_HEADER_BYTES = 32;
 const FRAME_HEADER_BYTES = 24;

@@ -1,11 +1,11 @@
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
-import type { Position } from "../../base/index.js";
-import { type Reservation, reserveSpace } from "../../replication/ports/disk-space.js";
-import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { nextTurn } from "../../runtime/node/time.js";
-import type { SqliteConnection } from "./file-size.js";
-import { type PageImage, readAt } from "./page-image.js";
+import type { Position } from "../../base/index.ts";
+import { type Reservation, reserveSpace } from "../../replication/ports/disk-space.ts";
+import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { nextTurn } from "../../runtime/node/time.ts";
+import type { SqliteConnection } from "./file-size.ts";
+import { type PageImage, readAt } from "./page-image.ts";
 
 /** A multiple of every page size. */
 const CHUNK_BYTES = 1024 * 1024;

@@ -1,4 +1,4 @@
-import type { Operation } from "../graph/graph.js";
+import type { Operation } from "../graph/graph.ts";
 
 /**
  * Ends a command that records the request id of other commands: of batches, or of a user command.

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { Operation } from "../graph/graph.js";
-import { INDEX_KEYSPACE } from "../tables/row-store.js";
-import { estimateCost, estimateRowsCost, SHORT_COST_MAX } from "./command-cost.js";
+import type { Operation } from "../graph/graph.ts";
+import { INDEX_KEYSPACE } from "../tables/row-store.ts";
+import { estimateCost, estimateRowsCost, SHORT_COST_MAX } from "./command-cost.ts";
 
 const puts = (count: number): Operation[] =>
   Array.from({ length: count }, (_, n) => ({ op: "put_node", id: `n${n}` }));

@@ -1,6 +1,6 @@
-import type { Operation } from "../graph/graph.js";
-import type { RowCommand } from "../tables/row-command.js";
-import { INDEX_KEYSPACE } from "../tables/row-store.js";
+import type { Operation } from "../graph/graph.ts";
+import type { RowCommand } from "../tables/row-command.ts";
+import { INDEX_KEYSPACE } from "../tables/row-store.ts";
 
 /**
  * Highest cost, in records touched, of a batch that is applied without yielding on a thread shared

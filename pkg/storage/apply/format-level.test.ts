@@ -2,15 +2,15 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { type LogIndex, NO_POSITION } from "../../base/index.js";
-import type { ApplyResult } from "../../replication/ports/index.js";
-import type { Operation } from "../graph/graph.js";
-import { createMemoryStorage } from "../memory/memory-storage.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { openConnection } from "../sqlite/connection.js";
-import type { Storage } from "../storage.js";
-import { LEVEL_NEWEST } from "./format-level.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { type LogIndex, NO_POSITION } from "../../base/index.ts";
+import type { ApplyResult } from "../../replication/ports/index.ts";
+import type { Operation } from "../graph/graph.ts";
+import { createMemoryStorage } from "../memory/memory-storage.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
+import { openConnection } from "../sqlite/connection.ts";
+import type { Storage } from "../storage.ts";
+import { LEVEL_NEWEST } from "./format-level.ts";
 
 let folder: string;
 beforeEach(() => {

@@ -95,7 +95,7 @@ export type LevelFeature = keyof typeof FEATURE_LEVELS;
 /** The format level of stores written by the first release, which did not record a level. */
 export const LEVEL_FIRST = 1;
 
-export { LEVEL_FLOOR, LEVEL_NEWEST } from "../../replication/ports/format-level.js";
+export { LEVEL_FLOOR, LEVEL_NEWEST } from "../../replication/ports/format-level.ts";
 
 export function isFeatureEnabled(feature: LevelFeature, level: number): boolean {
   return level >= FEATURE_LEVELS[feature];

@@ -1,9 +1,9 @@
-import type { Awaitable } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { GraphEdge, Operation, OperationResult, Properties } from "../graph/graph.js";
-import { validateOperations } from "../graph/validate.js";
-import type { Outcome } from "./state-engine.js";
+import type { Awaitable } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { GraphEdge, Operation, OperationResult, Properties } from "../graph/graph.ts";
+import { validateOperations } from "../graph/validate.ts";
+import type { Outcome } from "./state-engine.ts";
 
 /** The methods of `Storage` that bypass the log, to load a store before replication starts. */
 export abstract class OfflineWrites {

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { CommandType } from "../../replication/command.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import { encodeOperations } from "../graph/commands.js";
-import { encodeObjectOperation, ObjectCommandType } from "../objects/commands.js";
-import { CLAIM_MARKER } from "./claim-marker.js";
-import { onlyDeletes } from "./only-deletes.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { CommandType } from "../../replication/command.ts";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import { encodeOperations } from "../graph/commands.ts";
+import { encodeObjectOperation, ObjectCommandType } from "../objects/commands.ts";
+import { CLAIM_MARKER } from "./claim-marker.ts";
+import { onlyDeletes } from "./only-deletes.ts";
 
 const DELETE = { op: "delete_node", id: "a" } as const;
 const NOTE = { op: "note", text: "result" } as const;

@@ -1,15 +1,15 @@
-import { CommandType } from "../../replication/command.js";
-import type { Envelope } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { REGION_COMMAND, readRegionOperation } from "../crdt/codec/region-commands.js";
-import { readCommand } from "../graph/commands.js";
-import type { Operation } from "../graph/graph.js";
-import { ObjectCommandType, readOperation } from "../objects/commands.js";
-import { decodeRows, type RowCommand } from "../tables/row-command.js";
-import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.js";
-import { decodeUserCommand } from "../users/user-command.js";
-import { isClaimMarker } from "./claim-marker.js";
-import { LEVEL_NEWEST } from "./format-level.js";
+import { CommandType } from "../../replication/command.ts";
+import type { Envelope } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { REGION_COMMAND, readRegionOperation } from "../crdt/codec/region-commands.ts";
+import { readCommand } from "../graph/commands.ts";
+import type { Operation } from "../graph/graph.ts";
+import { ObjectCommandType, readOperation } from "../objects/commands.ts";
+import { decodeRows, type RowCommand } from "../tables/row-command.ts";
+import { INDEX_KEYSPACE, NOTIFICATION_KEYSPACE } from "../tables/row-store.ts";
+import { decodeUserCommand } from "../users/user-command.ts";
+import { isClaimMarker } from "./claim-marker.ts";
+import { LEVEL_NEWEST } from "./format-level.ts";
 
 const DELETES: ReadonlySet<Operation["op"]> = new Set([
   "delete_node",

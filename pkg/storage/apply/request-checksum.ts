@@ -1,7 +1,7 @@
 import { crc32 } from "node:zlib";
-import { CommandType } from "../../replication/command.js";
-import type { Envelope } from "../../replication/command-envelope.js";
-import { splitPacked } from "./packed-command.js";
+import { CommandType } from "../../replication/command.ts";
+import type { Envelope } from "../../replication/command-envelope.ts";
+import { splitPacked } from "./packed-command.ts";
 
 /**
  * Suffix that marks a command whose data may differ between retries, such as a query's write set.

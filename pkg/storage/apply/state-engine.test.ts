@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { termOfNewHistory, toLogIndex, toTerm } from "../../base/index.js";
-import { checkBookmark } from "../graph/queries.js";
-import { createMemoryStorage } from "../memory/memory-storage.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { StateEngine } from "./state-engine.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { termOfNewHistory, toLogIndex, toTerm } from "../../base/index.ts";
+import { checkBookmark } from "../graph/queries.ts";
+import { createMemoryStorage } from "../memory/memory-storage.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
+import { StateEngine } from "./state-engine.ts";
 
 const uuidAt = (ms: number) => {
   const hex = ms.toString(16).padStart(12, "0");

@@ -9,37 +9,37 @@ import {
   recordTerm,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { decodeEnvelope, type Envelope, type Refusal } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
+} from "../../base/index.ts";
+import { decodeEnvelope, type Envelope, type Refusal } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   type ApplyResult,
   decodeLevel,
   type Entry,
   type FormatInfo,
   StateMachineError,
-} from "../../replication/ports/index.js";
+} from "../../replication/ports/index.ts";
 import {
   ARCHIVED,
   Deduplicator,
   type RetryRules,
   settle,
-} from "../../state-machine/deduplicate.js";
-import { IdempotencyCache } from "../../state-machine/idempotency-cache.js";
-import { RequestArchive } from "../../state-machine/request-archive.js";
-import { quoted } from "../canonical.js";
-import { DigestSums } from "../integrity/digest-sums.js";
+} from "../../state-machine/deduplicate.ts";
+import { IdempotencyCache } from "../../state-machine/idempotency-cache.ts";
+import { RequestArchive } from "../../state-machine/request-archive.ts";
+import { quoted } from "../canonical.ts";
+import { DigestSums } from "../integrity/digest-sums.ts";
 import {
   BYTES_PER_STEP,
   SHORT_COST_MAX,
   SHORT_ENTRIES_MAX,
   SLICED_BYTES_MAX,
   SLICED_COST_MAX,
-} from "./command-cost.js";
-import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.js";
-import { expandedBytes } from "./packed-command.js";
-import { requestChecksum } from "./request-checksum.js";
-import type { Slices } from "./slices.js";
+} from "./command-cost.ts";
+import { isFeatureEnabled, LEVEL_FIRST, LEVEL_NEWEST } from "./format-level.ts";
+import { expandedBytes } from "./packed-command.ts";
+import { requestChecksum } from "./request-checksum.ts";
+import type { Slices } from "./slices.ts";
 
 /**
  * One row of the `applied` table: the request ids, results and effects (changed records) of a range

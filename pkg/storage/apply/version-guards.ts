@@ -1,11 +1,11 @@
-import type { JsonValue } from "../../base/index.js";
-import { CommandType } from "../../replication/command.js";
-import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.js";
-import type { VersionGuard, VersionGuards } from "../../replication/ports/index.js";
-import { expandCreations, isCreationBatch } from "../graph/creation-batch.js";
-import type { OperationResult } from "../graph/graph.js";
-import { withUserGuards } from "../users/user-guards.js";
-import { joinPacked, splitPacked } from "./packed-command.js";
+import type { JsonValue } from "../../base/index.ts";
+import { CommandType } from "../../replication/command.ts";
+import { decodeEnvelope, replaceCommand } from "../../replication/command-envelope.ts";
+import type { VersionGuard, VersionGuards } from "../../replication/ports/index.ts";
+import { expandCreations, isCreationBatch } from "../graph/creation-batch.ts";
+import type { OperationResult } from "../graph/graph.ts";
+import { withUserGuards } from "../users/user-guards.ts";
+import { joinPacked, splitPacked } from "./packed-command.ts";
 
 /** The fields that carry a version precondition in a graph operation or an SQL row write. */
 interface GuardedStep {

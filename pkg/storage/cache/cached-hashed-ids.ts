@@ -1,7 +1,7 @@
-import type { Key, KeyPage } from "../keyed-graph.js";
-import { isHashedId, numericId } from "../values/index.js";
-import { HashedIdPage } from "./hashed-id-page.js";
-import type { PageTable, ReadCache } from "./read-cache.js";
+import type { Key, KeyPage } from "../keyed-graph.ts";
+import { isHashedId, numericId } from "../values/index.ts";
+import { HashedIdPage } from "./hashed-id-page.ts";
+import type { PageTable, ReadCache } from "./read-cache.ts";
 
 /** The keys after one and their ids, in key order. */
 export type IdSource = (after: Key, limit: number) => readonly (readonly [Key, string])[];

@@ -1,7 +1,7 @@
-import type { Key, Links } from "../keyed-graph.js";
-import { type LinkArrays, LinkPage, linkBytes } from "./link-page.js";
-import { PageView } from "./page-view.js";
-import type { PageTable, ReadCache } from "./read-cache.js";
+import type { Key, Links } from "../keyed-graph.ts";
+import { type LinkArrays, LinkPage, linkBytes } from "./link-page.ts";
+import { PageView } from "./page-view.ts";
+import type { PageTable, ReadCache } from "./read-cache.ts";
 
 /** One adjacency index of one snapshot in the store. Every entry is verified. */
 export interface LinkSource {

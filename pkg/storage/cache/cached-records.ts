@@ -1,17 +1,17 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
 import {
   COLUMN_VALUE_BYTES_MAX,
   type ColumnReader,
   type EntityTable,
   type Key,
   type KeyPage,
-} from "../keyed-graph.js";
-import { estimateBytes, fromStored, storedName, type Value } from "../values/index.js";
-import { ColumnDirectory } from "./column-directory.js";
-import { LARGE_RECORD_BYTES } from "./large-records.js";
-import { PageView } from "./page-view.js";
-import type { PropertyReader } from "./property-reader.js";
-import type { ReadCache, RecordTable } from "./read-cache.js";
+} from "../keyed-graph.ts";
+import { estimateBytes, fromStored, storedName, type Value } from "../values/index.ts";
+import { ColumnDirectory } from "./column-directory.ts";
+import { LARGE_RECORD_BYTES } from "./large-records.ts";
+import { PageView } from "./page-view.ts";
+import type { PropertyReader } from "./property-reader.ts";
+import type { ReadCache, RecordTable } from "./read-cache.ts";
 import {
   type Cell,
   Column,
@@ -22,7 +22,7 @@ import {
   RecordPage,
   SOURCE,
   TARGET,
-} from "./record-page.js";
+} from "./record-page.ts";
 
 /** What the columns are made from. A relationship's labels are its type. */
 export interface Entity {
@@ -70,12 +70,14 @@ export interface RecordSource<E> {
 
 /** A record that was read from the store, with its properties parsed on first use. */
 class Loaded<E extends Entity> {
+  readonly key: Key;
+  readonly entity: E | undefined;
   #properties: JsonObject | undefined;
 
-  constructor(
-    readonly key: Key,
-    readonly entity: E | undefined,
-  ) {}
+  constructor(key: Key, entity: E | undefined) {
+    this.key = key;
+    this.entity = entity;
+  }
 
   value(column: number, readers: readonly PropertyReader[]): Value {
     const { entity } = this;
@@ -374,10 +376,13 @@ export class CachedRecords<E extends Entity> implements EntityTable<E> {
 }
 
 class Reader<E extends Entity> implements ColumnReader {
-  constructor(
-    readonly records: CachedRecords<E>,
-    readonly column: number,
-  ) {}
+  readonly records: CachedRecords<E>;
+  readonly column: number;
+
+  constructor(records: CachedRecords<E>, column: number) {
+    this.records = records;
+    this.column = column;
+  }
 
   get(key: Key): Value {
     return this.records.get(this.column, key);

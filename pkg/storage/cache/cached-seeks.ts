@@ -1,6 +1,6 @@
-import type { Key, SearchIndex } from "../keyed-graph.js";
-import type { PageTable, ReadCache } from "./read-cache.js";
-import { SeekPage } from "./seek-page.js";
+import type { Key, SearchIndex } from "../keyed-graph.ts";
+import type { PageTable, ReadCache } from "./read-cache.ts";
+import { SeekPage } from "./seek-page.ts";
 
 /** Results are kept only from this many seeks in one snapshot on, as in a load of relationships. */
 const BULK_SEEKS = 64;

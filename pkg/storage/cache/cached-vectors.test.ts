@@ -2,14 +2,14 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { type SeededRandom, seededRandom } from "../../../test/support/index.ts";
 import {
   randomProperty,
   randomVector,
   referenceSearch,
-} from "../../../test/support/vector-model.js";
-import { byteBudget } from "../../base/index.js";
+} from "../../../test/support/vector-model.ts";
+import { byteBudget } from "../../base/index.ts";
 import {
   type GraphSnapshot,
   GraphSnapshots,
@@ -17,11 +17,11 @@ import {
   LEVEL_NEWEST,
   type Operation,
   openSqliteStorage,
-} from "../index.js";
-import type { EntityKind } from "../keyed-graph.js";
-import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
-import { toVector, VectorQuery } from "../values/index.js";
-import { Page } from "./page.js";
+} from "../index.ts";
+import type { EntityKind } from "../keyed-graph.ts";
+import { KeyedNodes } from "../sqlite/graph/keyed-records.ts";
+import { toVector, VectorQuery } from "../values/index.ts";
+import { Page } from "./page.ts";
 
 const DIMENSIONS = 20;
 const ALL = { limit: 1_000_000 };

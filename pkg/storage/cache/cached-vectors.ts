@@ -1,5 +1,5 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { Key, ScoredKeys, VectorColumn } from "../keyed-graph.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import type { Key, ScoredKeys, VectorColumn } from "../keyed-graph.ts";
 import {
   fromStored,
   storedName,
@@ -8,10 +8,10 @@ import {
   type VectorMatrix,
   type VectorQuery,
   VectorUnpacker,
-} from "../values/index.js";
-import type { CachedRecords, Entity } from "./cached-records.js";
-import type { PageTable, ReadCache } from "./read-cache.js";
-import { NO_VECTOR, UNKNOWN, VectorPage } from "./vector-page.js";
+} from "../values/index.ts";
+import type { CachedRecords, Entity } from "./cached-records.ts";
+import type { PageTable, ReadCache } from "./read-cache.ts";
+import { NO_VECTOR, UNKNOWN, VectorPage } from "./vector-page.ts";
 
 /** The entities with a label or type in one snapshot of the store. */
 export interface MemberSource {
@@ -28,12 +28,22 @@ const unpacker = new VectorUnpacker();
 
 /** The vectors of the nodes or the relationships of one snapshot, read through the cache. */
 export class CachedVectors {
+  readonly cache: ReadCache;
+  readonly table: PageTable<VectorPage>;
+  readonly records: CachedRecords<Entity>;
+  readonly members: MemberSource;
+
   constructor(
-    readonly cache: ReadCache,
-    readonly table: PageTable<VectorPage>,
-    readonly records: CachedRecords<Entity>,
-    readonly members: MemberSource,
-  ) {}
+    cache: ReadCache,
+    table: PageTable<VectorPage>,
+    records: CachedRecords<Entity>,
+    members: MemberSource,
+  ) {
+    this.cache = cache;
+    this.table = table;
+    this.records = records;
+    this.members = members;
+  }
 
   column(property: string): VectorColumn {
     return new Column(this, storedName(property));

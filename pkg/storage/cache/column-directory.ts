@@ -1,6 +1,6 @@
-import type { Key } from "../keyed-graph.js";
-import type { Value } from "../values/index.js";
-import { type Cell, type Column, NULL_INTEGER } from "./record-page.js";
+import type { Key } from "../keyed-graph.ts";
+import type { Value } from "../values/index.ts";
+import { type Cell, type Column, NULL_INTEGER } from "./record-page.ts";
 
 /**
  * The pages of one column that hold only integers, or one shared value. The way through a page and

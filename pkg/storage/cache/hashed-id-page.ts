@@ -1,5 +1,5 @@
-import type { Key } from "../keyed-graph.js";
-import { Page } from "./page.js";
+import type { Key } from "../keyed-graph.ts";
+import { Page } from "./page.ts";
 
 /** Older snapshots than those of this many extensions read the ids from the store. */
 const EXTENSIONS_KEPT = 1_024;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { LargeRecords } from "./large-records.js";
+import { LargeRecords } from "./large-records.ts";
 
 const MIB = 2 ** 20;
 

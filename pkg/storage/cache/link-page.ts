@@ -1,5 +1,5 @@
-import { ANY_TYPE, type Key, type Links, lowerBound } from "../keyed-graph.js";
-import { Page } from "./page.js";
+import { ANY_TYPE, type Key, type Links, lowerBound } from "../keyed-graph.ts";
+import { Page } from "./page.ts";
 
 type KeyArray = Int32Array | Float64Array;
 

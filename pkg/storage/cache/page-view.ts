@@ -1,5 +1,5 @@
-import type { Page } from "./page.js";
-import type { PageTable, ReadCache } from "./read-cache.js";
+import type { Page } from "./page.ts";
+import type { PageTable, ReadCache } from "./read-cache.ts";
 
 /** Pages that a snapshot may buffer even if the other snapshots have used up the buffer. */
 const BUFFERED_MIN = 2;

@@ -1,5 +1,6 @@
 /** The cached data of a range of consecutive keys. */
 export abstract class Page {
+  readonly size: number;
   /** The bytes that are reserved for it. */
   bytes = 0;
   /** The cache's clock at the last read. */
@@ -13,10 +14,8 @@ export abstract class Page {
   #stamps: Float64Array | undefined;
 
   /** @param validFrom - the oldest commit at which its keys had this content */
-  constructor(
-    readonly size: number,
-    validFrom: number,
-  ) {
+  constructor(size: number, validFrom: number) {
+    this.size = size;
     this.#validFrom = validFrom;
     this.changedAt = validFrom;
   }

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { canonicalText } from "../canonical.js";
-import { PropertyReader } from "./property-reader.js";
+import { canonicalText } from "../canonical.ts";
+import { PropertyReader } from "./property-reader.ts";
 
 const text = fc.string({ unit: fc.constantFrom(...'ab",:{}[]\\é\n'), maxLength: 4 });
 const { object } = fc.letrec((tie) => ({

@@ -1,5 +1,5 @@
-import type { JsonValue } from "../../base/index.js";
-import { quoted } from "../canonical.js";
+import type { JsonValue } from "../../base/index.ts";
+import { quoted } from "../canonical.ts";
 
 const [QUOTE, COMMA, MINUS, ZERO, NINE, BACKSLASH, OPEN, CLOSE] = [...'",-09\\{}'].map((one) =>
   one.charCodeAt(0),

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { type SeededRandom, seededRandom } from "../../../test/support/index.js";
-import { byteBudget, type JsonValue } from "../../base/index.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { type SeededRandom, seededRandom } from "../../../test/support/index.ts";
+import { byteBudget, type JsonValue } from "../../base/index.ts";
 import {
   type GraphSnapshot,
   GraphSnapshots,
@@ -12,14 +12,14 @@ import {
   LEVEL_NEWEST,
   type Operation,
   openSqliteStorage,
-} from "../index.js";
-import { ANY_TYPE, type Links } from "../keyed-graph.js";
-import { KeyedLinks } from "../sqlite/graph/keyed-links.js";
-import { KeyedNodes } from "../sqlite/graph/keyed-records.js";
-import { numericId, parseStoredMap } from "../values/index.js";
-import { CachedSeeks } from "./cached-seeks.js";
-import { Page } from "./page.js";
-import { type CacheTuning, LOW_LATENCY_TUNING } from "./read-cache.js";
+} from "../index.ts";
+import { ANY_TYPE, type Links } from "../keyed-graph.ts";
+import { KeyedLinks } from "../sqlite/graph/keyed-links.ts";
+import { KeyedNodes } from "../sqlite/graph/keyed-records.ts";
+import { numericId, parseStoredMap } from "../values/index.ts";
+import { CachedSeeks } from "./cached-seeks.ts";
+import { Page } from "./page.ts";
+import { type CacheTuning, LOW_LATENCY_TUNING } from "./read-cache.ts";
 
 const VALUES: readonly JsonValue[] = [
   0,

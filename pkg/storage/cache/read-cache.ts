@@ -1,12 +1,12 @@
-import { type ByteBudget, byteBudget } from "../../base/index.js";
-import type { HashedIdPage } from "./hashed-id-page.js";
-import { LargeRecords } from "./large-records.js";
-import type { LinkPage } from "./link-page.js";
-import type { Page } from "./page.js";
-import { PropertyReader } from "./property-reader.js";
-import { type Column, FIRST_PROPERTY, RecordPage } from "./record-page.js";
-import type { SeekPage } from "./seek-page.js";
-import type { VectorPage } from "./vector-page.js";
+import { type ByteBudget, byteBudget } from "../../base/index.ts";
+import type { HashedIdPage } from "./hashed-id-page.ts";
+import { LargeRecords } from "./large-records.ts";
+import type { LinkPage } from "./link-page.ts";
+import type { Page } from "./page.ts";
+import { PropertyReader } from "./property-reader.ts";
+import { type Column, FIRST_PROPERTY, RecordPage } from "./record-page.ts";
+import type { SeekPage } from "./seek-page.ts";
+import type { VectorPage } from "./vector-page.ts";
 
 export interface CacheTuning {
   /** Keys per page; a power of two. */

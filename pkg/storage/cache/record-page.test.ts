@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { type Cell, Column } from "./record-page.js";
+import { type Cell, Column } from "./record-page.ts";
 
 const CELLS: readonly Cell[] = [
   null,

@@ -1,6 +1,6 @@
-import { COLUMN_VALUE_BYTES_MAX, type Key } from "../keyed-graph.js";
-import { estimateBytes, type Value } from "../values/index.js";
-import { Page } from "./page.js";
+import { COLUMN_VALUE_BYTES_MAX, type Key } from "../keyed-graph.ts";
+import { estimateBytes, type Value } from "../values/index.ts";
+import { Page } from "./page.ts";
 
 const COLUMN_BYTES = 256;
 export const NULL_INTEGER = -(2 ** 31);

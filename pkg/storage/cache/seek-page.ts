@@ -1,5 +1,5 @@
-import type { Key, SearchIndex } from "../keyed-graph.js";
-import { Page } from "./page.js";
+import type { Key, SearchIndex } from "../keyed-graph.ts";
+import { Page } from "./page.ts";
 
 /** A single key is stored as a number, which saves an indirection per seek. */
 type Result = Key | readonly Key[];

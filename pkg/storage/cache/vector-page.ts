@@ -1,6 +1,6 @@
-import type { Key } from "../keyed-graph.js";
-import type { Vector, VectorMatrix } from "../values/index.js";
-import { Page } from "./page.js";
+import type { Key } from "../keyed-graph.ts";
+import type { Vector, VectorMatrix } from "../values/index.ts";
+import { Page } from "./page.ts";
 
 /** In `VectorCells.dimensions`: the record has not been read, or its property is no vector. */
 export const [UNKNOWN, NO_VECTOR] = [0, -1];

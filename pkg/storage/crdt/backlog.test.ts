@@ -1,8 +1,8 @@
 import { join } from "node:path";
 import { afterEach, expect, test } from "vitest";
-import { AP, closeAll, EU, MANY, Node, put, settingsOf, US } from "../../../test/support/crdt.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { openConnection } from "../sqlite/connection.js";
+import { AP, closeAll, EU, MANY, Node, put, settingsOf, US } from "../../../test/support/crdt.ts";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { openConnection } from "../sqlite/connection.ts";
 
 afterEach(closeAll);
 

@@ -4,7 +4,7 @@ import { join } from "node:path";
 import { MessageChannel } from "node:worker_threads";
 import * as fc from "fast-check";
 import { afterEach, expect, test } from "vitest";
-import { Entries, type PlainCommand } from "../../../test/contract/index.js";
+import { Entries, type PlainCommand } from "../../../test/contract/index.ts";
 import {
   AP,
   closeAll,
@@ -17,19 +17,19 @@ import {
   put,
   settingsOf,
   US,
-} from "../../../test/support/crdt.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { type JsonValue, NO_POSITION, type RegionId } from "../../base/index.js";
-import type { ApplyResult, RegionLog } from "../../replication/ports/index.js";
-import { connectStateMachine, serveStateMachine } from "../../state-machine/state-machine-port.js";
-import { encodeOperations } from "../graph/commands.js";
-import type { Operation } from "../graph/graph.js";
-import { createMemoryStorage } from "../memory/memory-storage.js";
-import { openRegionStorage } from "../open-region-storage.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { encodeRegionOperation } from "./codec/region-commands.js";
-import type { Resolver } from "./conflicts/conflict-resolver.js";
-import { REGION_LIMITS } from "./limits.js";
+} from "../../../test/support/crdt.ts";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { type JsonValue, NO_POSITION, type RegionId } from "../../base/index.ts";
+import type { ApplyResult, RegionLog } from "../../replication/ports/index.ts";
+import { connectStateMachine, serveStateMachine } from "../../state-machine/state-machine-port.ts";
+import { encodeOperations } from "../graph/commands.ts";
+import type { Operation } from "../graph/graph.ts";
+import { createMemoryStorage } from "../memory/memory-storage.ts";
+import { openRegionStorage } from "../open-region-storage.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
+import { encodeRegionOperation } from "./codec/region-commands.ts";
+import type { Resolver } from "./conflicts/conflict-resolver.ts";
+import { REGION_LIMITS } from "./limits.ts";
 
 afterEach(closeAll);
 

@@ -8,7 +8,7 @@ export {
   type Analyzer,
   termsOf,
   textsOf,
-} from "./analysis/analyzers.js";
+} from "./analysis/analyzers.ts";
 export {
   type DocumentTexts,
   type FieldStatistics,
@@ -16,8 +16,8 @@ export {
   type Postings,
   type PostingsSource,
   type TermRange,
-} from "./postings.js";
-export { parseQuery } from "./query/parser.js";
-export { SearchSyntaxError } from "./query/query.js";
-export { encodeLength, NORMS } from "./search/bm25.js";
-export { search } from "./search/search.js";
+} from "./postings.ts";
+export { parseQuery } from "./query/parser.ts";
+export { SearchSyntaxError } from "./query/query.ts";
+export { encodeLength, NORMS } from "./search/bm25.ts";
+export { search } from "./search/search.ts";

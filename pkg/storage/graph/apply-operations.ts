@@ -1,26 +1,29 @@
-import { type JsonValue, unreachable } from "../../base/index.js";
-import type { Refusal } from "../../replication/command-envelope.js";
-import { isFeatureEnabled } from "../apply/format-level.js";
-import { SLICE_STEPS, type Slices } from "../apply/slices.js";
-import { canonicalText, labelsText } from "../canonical.js";
-import { findConstraintViolation } from "../index/constraint-check.js";
-import { definitionOf, definitionText, isDefinition } from "../index/definitions.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { edgeKey, nodeKey } from "./command-keys.js";
-import type { DecodedCommand } from "./commands.js";
-import { areCreationsNew, isCreation } from "./creations.js";
-import type { Operation, OperationResult, Precondition, Properties } from "./graph.js";
-import { withTypesOf } from "./kept-types.js";
-import { edgeRecord, type IndexRecord, indexRecord, nodeRecord, resolvedEdge } from "./records.js";
-import type { WriteSet } from "./write-set.js";
+import { type JsonValue, unreachable } from "../../base/index.ts";
+import type { Refusal } from "../../replication/command-envelope.ts";
+import { isFeatureEnabled } from "../apply/format-level.ts";
+import { SLICE_STEPS, type Slices } from "../apply/slices.ts";
+import { canonicalText, labelsText } from "../canonical.ts";
+import { findConstraintViolation } from "../index/constraint-check.ts";
+import { definitionOf, definitionText, isDefinition } from "../index/definitions.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { edgeKey, nodeKey } from "./command-keys.ts";
+import type { DecodedCommand } from "./commands.ts";
+import { areCreationsNew, isCreation } from "./creations.ts";
+import type { Operation, OperationResult, Precondition, Properties } from "./graph.ts";
+import { withTypesOf } from "./kept-types.ts";
+import { edgeRecord, type IndexRecord, indexRecord, nodeRecord, resolvedEdge } from "./records.ts";
+import type { WriteSet } from "./write-set.ts";
 
 type Step<Op extends Operation["op"]> = Extract<Operation, { readonly op: Op }>;
 type Outcome = OperationResult["outcome"];
 
 /** Rejects the command. `applyOperations` catches it and returns it as its result. */
 class Refused extends Error {
-  constructor(readonly refusal: Refusal) {
+  readonly refusal: Refusal;
+
+  constructor(refusal: Refusal) {
     super(refusal.message);
+    this.refusal = refusal;
   }
 }
 

@@ -4,15 +4,15 @@
  * refusal. Both give the same records, keys and effects (ST-84).
  */
 
-import type { JsonValue } from "../../base/index.js";
-import { inSlices, SLICE_STEPS, type Slices } from "../apply/slices.js";
-import type { LazyEffects } from "../apply/state-engine.js";
-import { canonicalText, labelsText, quoted } from "../canonical.js";
-import { isConstraint, isOnRelationships } from "../index/definitions.js";
-import { evaluate } from "../index/membership.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { type CreationRows, type CreationShape, firstValueOf, widthOf } from "./creations.js";
-import { edgeEffect, JsonList, listText, nodeEffect } from "./effects.js";
+import type { JsonValue } from "../../base/index.ts";
+import { inSlices, SLICE_STEPS, type Slices } from "../apply/slices.ts";
+import type { LazyEffects } from "../apply/state-engine.ts";
+import { canonicalText, labelsText, quoted } from "../canonical.ts";
+import { isConstraint, isOnRelationships } from "../index/definitions.ts";
+import { evaluate } from "../index/membership.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { type CreationRows, type CreationShape, firstValueOf, widthOf } from "./creations.ts";
+import { edgeEffect, JsonList, listText, nodeEffect } from "./effects.ts";
 import {
   edgeRecord,
   type IndexRecord,
@@ -20,8 +20,8 @@ import {
   nodeRecord,
   type ResolvedEdge,
   resolvedEdge,
-} from "./records.js";
-import { edgeChars, type GraphView, nodeChars, RECORD_OVERHEAD_CHARS } from "./write-set.js";
+} from "./records.ts";
+import { edgeChars, type GraphView, nodeChars, RECORD_OVERHEAD_CHARS } from "./write-set.ts";
 
 export type ColumnarView = Required<
   Pick<GraphView, "definitions" | "endKey" | "hasAny" | "hasAnyKey">

@@ -1,6 +1,6 @@
-import { LEVEL_NEWEST } from "../apply/format-level.js";
-import { decodeCommand } from "./commands.js";
-import type { Operation } from "./graph.js";
+import { LEVEL_NEWEST } from "../apply/format-level.ts";
+import { decodeCommand } from "./commands.ts";
+import type { Operation } from "./graph.ts";
 
 /** The request id of a command and the keys of the entities that it writes. */
 export interface CommandKeys {

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../replication/errors.js";
+import { ReplicationError } from "../../replication/errors.ts";
 
 /** The command as a whole is too large, so splitting it helps. */
 export class CommandSizeError extends ReplicationError {}

@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import type { JsonValue } from "../../base/index.js";
-import { CommandType } from "../../replication/command.js";
+import type { JsonValue } from "../../base/index.ts";
+import { CommandType } from "../../replication/command.ts";
 import {
   asText,
   decodeEnvelope,
@@ -9,25 +9,25 @@ import {
   invalid,
   type Refusal,
   toObject,
-} from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
-import { joinPacked, splitPacked } from "../apply/packed-command.js";
+} from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.ts";
+import { joinPacked, splitPacked } from "../apply/packed-command.ts";
 import {
   isQueryCommand,
   KEPT_TYPES_SUFFIXES,
   type KeptTypes,
   keptTypesOf,
   NON_REPEATABLE_SUFFIX,
-} from "../apply/request-checksum.js";
-import { canonicalText } from "../canonical.js";
-import { checkJsonValues } from "../json-values.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { CommandSizeError } from "./command-size-error.js";
-import { expandCreations, isCreationBatch } from "./creation-batch.js";
-import type { Operation } from "./graph.js";
-import { packOperations, unpackOperations } from "./packed-operations.js";
-import { validateOperations } from "./validate.js";
+} from "../apply/request-checksum.ts";
+import { canonicalText } from "../canonical.ts";
+import { checkJsonValues } from "../json-values.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { CommandSizeError } from "./command-size-error.ts";
+import { expandCreations, isCreationBatch } from "./creation-batch.ts";
+import type { Operation } from "./graph.ts";
+import { packOperations, unpackOperations } from "./packed-operations.ts";
+import { validateOperations } from "./validate.ts";
 
 /** A decoded graph command. An invalid payload has a `refusal` and no operations. */
 export interface DecodedCommand {

@@ -1,18 +1,18 @@
 import * as fc from "fast-check";
 import { expect, it, onTestFinished } from "vitest";
-import { openStateLog } from "../../../test/compat/formats/state-log.js";
-import { Entries } from "../../../test/contract/entries.js";
-import { closeAll, exchange, pair } from "../../../test/support/crdt.js";
-import { createMemoryStorage, openSqliteStorage } from "../../api/storage.js";
-import { NO_POSITION } from "../../base/index.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import { LEVEL_NEWEST } from "../apply/format-level.js";
-import { VERSION_GUARDS } from "../apply/version-guards.js";
-import { decodeCommand, encodeOperations } from "./commands.js";
-import { CREATION_BATCH_MIN, encodeCreations, readCreationRows } from "./creation-batch.js";
-import { ABSENT } from "./creations.js";
-import type { Operation } from "./graph.js";
-import { validateOperations } from "./validate.js";
+import { openStateLog } from "../../../test/compat/formats/state-log.ts";
+import { Entries } from "../../../test/contract/entries.ts";
+import { closeAll, exchange, pair } from "../../../test/support/crdt.ts";
+import { createMemoryStorage, openSqliteStorage } from "../../api/storage.ts";
+import { NO_POSITION } from "../../base/index.ts";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import { LEVEL_NEWEST } from "../apply/format-level.ts";
+import { VERSION_GUARDS } from "../apply/version-guards.ts";
+import { decodeCommand, encodeOperations } from "./commands.ts";
+import { CREATION_BATCH_MIN, encodeCreations, readCreationRows } from "./creation-batch.ts";
+import { ABSENT } from "./creations.ts";
+import type { Operation } from "./graph.ts";
+import { validateOperations } from "./validate.ts";
 
 const node = (id: string, properties = {}, labels: string[] = []): Operation => ({
   op: "put_node",

@@ -4,18 +4,18 @@
  * for each key of the shape.
  */
 
-import type { JsonValue } from "../../base/index.js";
-import { CommandType } from "../../replication/command.js";
+import type { JsonValue } from "../../base/index.ts";
+import { CommandType } from "../../replication/command.ts";
 import {
   asText,
   type Envelope,
   type Fields,
   invalid,
   parseObject,
-} from "../../replication/command-envelope.js";
-import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
-import { operationsMaxAt, STORAGE_LIMITS } from "../limits.js";
-import { mayBeFloats } from "../packed-floats.js";
+} from "../../replication/command-envelope.ts";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.ts";
+import { operationsMaxAt, STORAGE_LIMITS } from "../limits.ts";
+import { mayBeFloats } from "../packed-floats.ts";
 import {
   ABSENT,
   type Creation,
@@ -23,9 +23,9 @@ import {
   type CreationShape,
   isCreation,
   widthOf,
-} from "./creations.js";
-import type { Operation } from "./graph.js";
-import { areValidCreations } from "./validate.js";
+} from "./creations.ts";
+import type { Operation } from "./graph.ts";
+import { areValidCreations } from "./validate.ts";
 
 /** A command whose result is an empty list. */
 export interface CreationBatch {

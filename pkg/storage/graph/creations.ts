@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../base/index.js";
-import { SLICE_STEPS, type Slices } from "../apply/slices.js";
-import type { Operation, Precondition } from "./graph.js";
+import type { JsonValue } from "../../base/index.ts";
+import { SLICE_STEPS, type Slices } from "../apply/slices.ts";
+import type { Operation, Precondition } from "./graph.ts";
 
 /** What many entities have in common. It has either `labels` or `type`. */
 export interface CreationShape {

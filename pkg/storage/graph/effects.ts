@@ -1,8 +1,8 @@
-import { escaped } from "../canonical.js";
-import { definitionOf, isDefinition } from "../index/definitions.js";
-import type { OperationResult } from "./graph.js";
-import type { EdgeRecord, NodeRecord } from "./records.js";
-import type { WriteSet } from "./write-set.js";
+import { escaped } from "../canonical.ts";
+import { definitionOf, isDefinition } from "../index/definitions.ts";
+import type { OperationResult } from "./graph.ts";
+import type { EdgeRecord, NodeRecord } from "./records.ts";
+import type { WriteSet } from "./write-set.ts";
 
 /** Maximum length of a V8 string, and so of any string passed to SQLite. */
 const STRING_BYTES_MAX = 536_870_888;

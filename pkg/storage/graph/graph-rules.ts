@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../base/index.js";
-import { CommandType } from "../../replication/command.js";
-import type { Envelope, Refusal } from "../../replication/command-envelope.js";
-import { estimateCost, isSliceable } from "../apply/command-cost.js";
-import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.js";
-import { inSlices, runToCompletion, type Slices } from "../apply/slices.js";
+import type { JsonValue } from "../../base/index.ts";
+import { CommandType } from "../../replication/command.ts";
+import type { Envelope, Refusal } from "../../replication/command-envelope.ts";
+import { estimateCost, isSliceable } from "../apply/command-cost.ts";
+import { isFeatureEnabled, LEVEL_FIRST } from "../apply/format-level.ts";
+import { inSlices, runToCompletion, type Slices } from "../apply/slices.ts";
 import {
   type Counts,
   type ParsedCommand,
@@ -11,21 +11,21 @@ import {
   type PreparedSlices,
   refusedCommand,
   type StateRules,
-} from "../apply/state-engine.js";
-import { hasSameEntries } from "../index/definitions.js";
-import type { DigestSums } from "../integrity/digest-sums.js";
-import { readRows } from "../tables/row-rules.js";
-import type { RowStore } from "../tables/row-store.js";
-import { isUserCommand, readUserCommand } from "../users/user-rules.js";
-import { applyOperations, writeSetTooLarge } from "./apply-operations.js";
-import { ColumnarBatch, type ColumnarView, isColumnarView } from "./columnar-apply.js";
-import { type DecodedCommand, readCommand } from "./commands.js";
-import { readCreationRows } from "./creation-batch.js";
-import { type CreationRows, countRows } from "./creations.js";
-import { effectsText, resultsText } from "./effects.js";
-import type { OperationResult } from "./graph.js";
-import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.js";
-import { type Change, type GraphView, WriteSet } from "./write-set.js";
+} from "../apply/state-engine.ts";
+import { hasSameEntries } from "../index/definitions.ts";
+import type { DigestSums } from "../integrity/digest-sums.ts";
+import { readRows } from "../tables/row-rules.ts";
+import type { RowStore } from "../tables/row-store.ts";
+import { isUserCommand, readUserCommand } from "../users/user-rules.ts";
+import { applyOperations, writeSetTooLarge } from "./apply-operations.ts";
+import { ColumnarBatch, type ColumnarView, isColumnarView } from "./columnar-apply.ts";
+import { type DecodedCommand, readCommand } from "./commands.ts";
+import { readCreationRows } from "./creation-batch.ts";
+import { type CreationRows, countRows } from "./creations.ts";
+import { effectsText, resultsText } from "./effects.ts";
+import type { OperationResult } from "./graph.ts";
+import type { EdgeRecord, IndexRecord, NodeRecord } from "./records.ts";
+import { type Change, type GraphView, WriteSet } from "./write-set.ts";
 
 /** Each `change…` method is called once for each record that a command changed. */
 export interface GraphStore extends GraphView {

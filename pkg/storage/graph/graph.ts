@@ -6,9 +6,9 @@ import type {
   NewHistory,
   Position,
   Term,
-} from "../../base/index.js";
-import type { SchemaDefinition } from "../index/schema-definition.js";
-import type { WriteIntent } from "./write-intent.js";
+} from "../../base/index.ts";
+import type { SchemaDefinition } from "../index/schema-definition.ts";
+import type { WriteIntent } from "./write-intent.ts";
 
 /** A scalar, list or map. Map keys that begin with `$` need format level 2. */
 export type PropertyValue = JsonValue;

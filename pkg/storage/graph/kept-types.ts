@@ -4,12 +4,12 @@
  * their results, or of that format, needs a format level.
  */
 
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import type { KeptTypes } from "../apply/request-checksum.js";
-import { canonicalText } from "../canonical.js";
-import { ValueError } from "../values/error.js";
-import { toJson } from "../values/json.js";
-import { fromStored, isUnescaped, setOwn } from "../values/stored.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import type { KeptTypes } from "../apply/request-checksum.ts";
+import { canonicalText } from "../canonical.ts";
+import { ValueError } from "../values/error.ts";
+import { toJson } from "../values/json.ts";
+import { fromStored, isUnescaped, setOwn } from "../values/stored.ts";
 
 /**
  * @param before - the stored properties

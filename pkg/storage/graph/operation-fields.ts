@@ -1,5 +1,5 @@
-import { EXTENDED_FIELDS, SEARCH_FIELDS } from "../index/schema-definition.js";
-import type { Operation } from "./graph.js";
+import { EXTENDED_FIELDS, SEARCH_FIELDS } from "../index/schema-definition.ts";
+import type { Operation } from "./graph.ts";
 
 export interface OperationFields {
   readonly needs: readonly string[];

@@ -1,14 +1,14 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../test/support/index.js";
-import { randomProperty, randomVector } from "../../../test/support/vector-model.js";
-import type { JsonValue } from "../../base/index.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import { encodeCommand } from "../../transport/index.js";
-import { requestChecksum } from "../apply/request-checksum.js";
-import { VERSION_GUARDS } from "../apply/version-guards.js";
-import { canonicalText } from "../canonical.js";
-import { encodeCanonicalOperations, encodePackedOperations, readCommand } from "./commands.js";
-import type { Operation } from "./graph.js";
+import { seededRandom } from "../../../test/support/index.ts";
+import { randomProperty, randomVector } from "../../../test/support/vector-model.ts";
+import type { JsonValue } from "../../base/index.ts";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import { encodeCommand } from "../../transport/index.ts";
+import { requestChecksum } from "../apply/request-checksum.ts";
+import { VERSION_GUARDS } from "../apply/version-guards.ts";
+import { canonicalText } from "../canonical.ts";
+import { encodeCanonicalOperations, encodePackedOperations, readCommand } from "./commands.ts";
+import type { Operation } from "./graph.ts";
 
 const random = seededRandom("packed");
 const put = (v: JsonValue): Operation => ({ op: "put_node", id: "a", properties: { v, n: null } });

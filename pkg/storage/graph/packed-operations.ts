@@ -3,10 +3,10 @@
  * item in the command's `floats`: the operation's position, the property, the form and the bytes.
  */
 
-import { invalid, toObject } from "../../replication/command-envelope.js";
-import type { PackedCommand } from "../apply/packed-command.js";
-import { mayBeFloats, packFloats, unpackFloats } from "../packed-floats.js";
-import type { Operation, Properties } from "./graph.js";
+import { invalid, toObject } from "../../replication/command-envelope.ts";
+import type { PackedCommand } from "../apply/packed-command.ts";
+import { mayBeFloats, packFloats, unpackFloats } from "../packed-floats.ts";
+import type { Operation, Properties } from "./graph.ts";
 
 type Part = readonly [position: number, property: string, form: string, bytes: number];
 

@@ -3,8 +3,8 @@
  * are valid at every format level.
  */
 
-import { isPlainObject } from "../../base/built-ins.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { isPlainObject } from "../../base/built-ins.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -7,14 +7,14 @@ import {
   recordedTermAt,
   toLogIndex,
   toTerm,
-} from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { AppliedRow, EngineState } from "../apply/state-engine.js";
-import { canonicalText } from "../canonical.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page, PageSize } from "./graph.js";
-import type { EdgeRecord, NodeRecord } from "./records.js";
+} from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { AppliedRow, EngineState } from "../apply/state-engine.ts";
+import { canonicalText } from "../canonical.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import type { Change, EdgeQuery, Effect, GraphReader, NodeQuery, Page, PageSize } from "./graph.ts";
+import type { EdgeRecord, NodeRecord } from "./records.ts";
 
 /** @throws ReplicationError `INVALID` unless `limit` is an integer from 1 to `pageMax` */
 export function checkLimit(limit: number): void {

@@ -1,8 +1,8 @@
-import type { LogIndex } from "../../base/index.js";
-import { nameOfKey } from "../../replication/ports/index.js";
-import { contentHash } from "../canonical.js";
-import { corruptionError } from "../integrity/corruption.js";
-import type { GraphEdge, GraphNode } from "./graph.js";
+import type { LogIndex } from "../../base/index.ts";
+import { nameOfKey } from "../../replication/ports/index.ts";
+import { contentHash } from "../canonical.ts";
+import { corruptionError } from "../integrity/corruption.ts";
+import type { GraphEdge, GraphNode } from "./graph.ts";
 
 /** A stored node. `labels` and `properties` are canonical JSON, and `hash` is its checksum. */
 export interface NodeRecord {

@@ -1,6 +1,6 @@
-import { compareUtf8, type JsonObject, type JsonValue } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import { compareUtf8, type JsonObject, type JsonValue } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
 import {
   compare,
   float,
@@ -13,10 +13,10 @@ import {
   toStored,
   type Value,
   ValueError,
-} from "../values/index.js";
-import type { GraphNode, NodeQuery, Page, PageSize, PropertyRange } from "./graph.js";
-import { checkChars, decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.js";
-import { type NodeRecord, toGraphNode } from "./records.js";
+} from "../values/index.ts";
+import type { GraphNode, NodeQuery, Page, PageSize, PropertyRange } from "./graph.ts";
+import { checkChars, decodeCursor, invalidCursor, matcherOf, takePage } from "./queries.ts";
+import { type NodeRecord, toGraphNode } from "./records.ts";
 
 /** Whether the query sorts or counts, and so must scan all candidates before returning a page. */
 export function needsFullScan({ orderBy, count }: NodeQuery): boolean {

@@ -1,8 +1,8 @@
 import { describe, expect, test } from "vitest";
-import type { ReplicationError } from "../../replication/errors.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { encodeOperations } from "./commands.js";
-import { validateOperations } from "./validate.js";
+import type { ReplicationError } from "../../replication/errors.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { encodeOperations } from "./commands.ts";
+import { validateOperations } from "./validate.ts";
 
 function refusal(input: unknown): string {
   try {

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 
 /**
  * What a statement wrote to an entity, beyond the difference that its operation makes. Regions merge

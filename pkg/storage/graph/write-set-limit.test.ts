@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { STORAGE_LIMITS } from "../limits.js";
-import { MemoryStore } from "../memory/memory-store.js";
-import { effectsText } from "./effects.js";
-import type { Operation } from "./graph.js";
-import { GraphRules } from "./graph-rules.js";
-import { edgeRecord, nodeRecord } from "./records.js";
-import { WriteSet } from "./write-set.js";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { MemoryStore } from "../memory/memory-store.ts";
+import { effectsText } from "./effects.ts";
+import type { Operation } from "./graph.ts";
+import { GraphRules } from "./graph-rules.ts";
+import { edgeRecord, nodeRecord } from "./records.ts";
+import { WriteSet } from "./write-set.ts";
 
 const MIB = 1024 * 1024;
 const ids = (count: number) => Array.from({ length: count }, (_, at) => `n${at}`);

@@ -1,7 +1,7 @@
-import { edgeKey, nodeKey } from "./command-keys.js";
-import type { IdProbe } from "./creations.js";
-import type { CheckEdges, CheckNodes } from "./graph.js";
-import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.js";
+import { edgeKey, nodeKey } from "./command-keys.ts";
+import type { IdProbe } from "./creations.ts";
+import type { CheckEdges, CheckNodes } from "./graph.ts";
+import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "./records.ts";
 
 /** The read access to the graph that is needed to apply a command. */
 export interface GraphView extends IdProbe {

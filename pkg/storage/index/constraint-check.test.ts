@@ -2,22 +2,22 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, onTestFinished, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { seededRandom } from "../../../test/support/index.js";
-import { scaled } from "../../../test/support/lane-sampling.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { seededRandom } from "../../../test/support/index.ts";
+import { scaled } from "../../../test/support/lane-sampling.ts";
 import {
   naiveViolations,
   randomDefinition,
   randomWrite,
   readEntities,
-} from "../../../test/support/schema-model.js";
-import { NO_POSITION } from "../../base/index.js";
+} from "../../../test/support/schema-model.ts";
+import { NO_POSITION } from "../../base/index.ts";
 import {
   createMemoryStorage,
   type Operation,
   openSqliteStorage,
   type SchemaDefinition,
-} from "../index.js";
+} from "../index.ts";
 
 /** The graph after these commands, in a store without constraints. */
 async function unconstrained(commands: readonly (readonly Operation[])[]) {

@@ -1,9 +1,9 @@
-import type { Refusal } from "../../replication/command-envelope.js";
-import { isFeatureEnabled } from "../apply/format-level.js";
-import { SLICE_STEPS, type Slices } from "../apply/slices.js";
-import { type IndexRecord, indexId } from "../graph/records.js";
-import type { Change, GraphView, WriteSet } from "../graph/write-set.js";
-import { definitionOf, isConstraint } from "./definitions.js";
+import type { Refusal } from "../../replication/command-envelope.ts";
+import { isFeatureEnabled } from "../apply/format-level.ts";
+import { SLICE_STEPS, type Slices } from "../apply/slices.ts";
+import { type IndexRecord, indexId } from "../graph/records.ts";
+import type { Change, GraphView, WriteSet } from "../graph/write-set.ts";
+import { definitionOf, isConstraint } from "./definitions.ts";
 import {
   changesUnder,
   type EntityRecord,
@@ -11,9 +11,9 @@ import {
   type Membership,
   membershipOf,
   scanCovered,
-} from "./membership.js";
-import type { SchemaDefinition } from "./schema-definition.js";
-import { duplicateMessage, missingMessage, wrongTypeMessage } from "./violation-messages.js";
+} from "./membership.ts";
+import type { SchemaDefinition } from "./schema-definition.ts";
+import { duplicateMessage, missingMessage, wrongTypeMessage } from "./violation-messages.ts";
 
 /**
  * Checks the write set against all constraints, including those that the command creates. From

@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { canonicalText, valueKey } from "../canonical.js";
-import type { IndexRecord } from "../graph/records.js";
-import { hasEntries, type SchemaDefinition, toDefinition } from "./schema-definition.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { canonicalText, valueKey } from "../canonical.ts";
+import type { IndexRecord } from "../graph/records.ts";
+import { hasEntries, type SchemaDefinition, toDefinition } from "./schema-definition.ts";
 
 /**
  * Prefix that no property name can have. A named index or constraint is stored like an ordinary

@@ -1,6 +1,6 @@
 /** The settings of vector and full-text indexes, under the names of Neo4j's `indexConfig`. */
 
-import type { Similarity } from "../values/index.js";
+import type { Similarity } from "../values/index.ts";
 
 export const SEARCH_INDEX_TYPES = ["vector", "fulltext"] as const;
 export const ANALYZER_NAMES = ["standard-no-stop-words", "english", "cjk"] as const;

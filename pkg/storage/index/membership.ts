@@ -1,11 +1,11 @@
 /** Evaluates a constraint on one node or relationship. */
 
-import type { JsonObject } from "../../base/index.js";
-import type { EdgeRecord, IndexRecord, NodeRecord } from "../graph/records.js";
-import type { Change, GraphView, WriteSet } from "../graph/write-set.js";
-import { definitionOf, entryKey, hasValue } from "./definitions.js";
-import { hasPropertyType, propertyTypeOf } from "./property-types.js";
-import type { SchemaDefinition } from "./schema-definition.js";
+import type { JsonObject } from "../../base/index.ts";
+import type { EdgeRecord, IndexRecord, NodeRecord } from "../graph/records.ts";
+import type { Change, GraphView, WriteSet } from "../graph/write-set.ts";
+import { definitionOf, entryKey, hasValue } from "./definitions.ts";
+import { hasPropertyType, propertyTypeOf } from "./property-types.ts";
+import type { SchemaDefinition } from "./schema-definition.ts";
 
 export type EntityRecord = NodeRecord | EdgeRecord;
 

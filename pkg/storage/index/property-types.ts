@@ -4,7 +4,7 @@
  * order are part of the format (level 5).
  */
 
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 
 const SCALAR_TYPES: readonly string[] = [
   "BOOLEAN",

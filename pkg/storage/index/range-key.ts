@@ -1,7 +1,7 @@
-import type { JsonObject } from "../../base/index.js";
-import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../values/index.js";
-import { definitionOf, isDefinition } from "./definitions.js";
-import { hasEntries } from "./schema-definition.js";
+import type { JsonObject } from "../../base/index.ts";
+import { fromStored, SORT_KEY_BYTES_KEPT, sortKey } from "../values/index.ts";
+import { definitionOf, isDefinition } from "./definitions.ts";
+import { hasEntries } from "./schema-definition.ts";
 
 type Index = { readonly label: string; readonly property: string };
 

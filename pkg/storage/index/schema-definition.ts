@@ -4,8 +4,8 @@ import {
   type IndexConfig,
   isSearchIndexType,
   SEARCH_INDEX_TYPES,
-} from "./index-config.js";
-import { canonicalPropertyType, PROPERTY_TYPES_TEXT } from "./property-types.js";
+} from "./index-config.ts";
+import { canonicalPropertyType, PROPERTY_TYPES_TEXT } from "./property-types.ts";
 
 export const DEFINITION_TYPES = ["index", "unique", "exists", "key", "property_type"] as const;
 const LEVEL_5_INDEX_TYPES = ["text", "point", "lookup"] as const;

@@ -1,6 +1,6 @@
 /** The messages of `CONSTRAINT_VIOLATED`. They are stored with a command's result: a format. */
 
-import { entityOf, type SchemaDefinition } from "./schema-definition.js";
+import { entityOf, type SchemaDefinition } from "./schema-definition.ts";
 
 const prefix = ({ name, label }: SchemaDefinition): string => `constraint "${name}" on ${label}`;
 

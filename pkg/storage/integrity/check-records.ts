@@ -1,6 +1,6 @@
-import { messageOf } from "../../base/message-of.js";
-import { isCorruption } from "./corruption.js";
-import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.js";
+import { messageOf } from "../../base/message-of.ts";
+import { isCorruption } from "./corruption.ts";
+import { type ContentSource, ContentTotals, type Pause } from "./inspect-content.ts";
 
 /** Maximum number of corrupt record keys that a check reports. */
 export const CORRUPT_KEYS_MAX = 100;

@@ -1,10 +1,10 @@
-import { ReplicationError } from "../../replication/errors.js";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   type ContentCheck,
   damageText,
   isValidContent,
   StateMachineError,
-} from "../../replication/ports/index.js";
+} from "../../replication/ports/index.ts";
 
 /** Next step for an operator when no replica repairs the corruption. */
 export const CORRUPTION_HINT =

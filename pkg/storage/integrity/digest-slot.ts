@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import { STORAGE_LIMITS } from "../limits.js";
+import { STORAGE_LIMITS } from "../limits.ts";
 
 /**
  * Returns a record key's 20-bit position in the two-level hash tree that replicas compare. The low

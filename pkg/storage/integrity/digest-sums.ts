@@ -1,4 +1,4 @@
-import { shardOf } from "../canonical.js";
+import { shardOf } from "../canonical.ts";
 import {
   type EdgeRecord,
   edgeHash,
@@ -7,9 +7,9 @@ import {
   indexId,
   type NodeRecord,
   nodeHash,
-} from "../graph/records.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { type RowRecord, rowHash, rowId } from "../tables/row.js";
+} from "../graph/records.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { type RowRecord, rowHash, rowId } from "../tables/row.ts";
 
 const MODULUS = 2 ** 48;
 

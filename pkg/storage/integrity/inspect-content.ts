@@ -1,16 +1,16 @@
 import { crc32 } from "node:zlib";
-import { compareUtf8, type JsonValue, unreachable } from "../../base/index.js";
+import { compareUtf8, type JsonValue, unreachable } from "../../base/index.ts";
 import type {
   ContentKey,
   ContentQuery,
   ContentResults,
   ContentSums,
   ShardSample,
-} from "../../replication/ports/index.js";
-import type { AppliedRow } from "../apply/state-engine.js";
-import { contentHash } from "../canonical.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.js";
+} from "../../replication/ports/index.ts";
+import type { AppliedRow } from "../apply/state-engine.ts";
+import { contentHash } from "../canonical.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { bucketOfSlot, shardOfSlot, slotOf } from "./digest-slot.ts";
 
 /** Accessors for the records of one model. */
 export interface ContentShape<R> {

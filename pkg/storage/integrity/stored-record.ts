@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 import {
   type EdgeRecord,
   edgeHash,
@@ -10,9 +10,9 @@ import {
   type NodeRecord,
   nodeHash,
   nodeRecord,
-} from "../graph/records.js";
-import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.js";
-import type { ContentShape } from "./inspect-content.js";
+} from "../graph/records.ts";
+import { type RowRecord, rowHash, rowId, rowRecord } from "../tables/row.ts";
+import type { ContentShape } from "./inspect-content.ts";
 
 /** A record covered by the state digest: a node, an edge, an index or a table row. */
 export type StoredRecord =

@@ -2,10 +2,10 @@ import {
   type ContentRecord,
   type ContentSums,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import type { AppliedRow } from "../apply/state-engine.js";
-import type { GraphCounts } from "../graph/graph.js";
-import { type ContentSource, ContentTotals } from "../integrity/inspect-content.js";
+} from "../../replication/ports/index.ts";
+import type { AppliedRow } from "../apply/state-engine.ts";
+import type { GraphCounts } from "../graph/graph.ts";
+import { type ContentSource, ContentTotals } from "../integrity/inspect-content.ts";
 import {
   fromValue,
   graphShape,
@@ -13,9 +13,9 @@ import {
   keyOf,
   parseKey,
   type StoredRecord,
-} from "../integrity/stored-record.js";
-import { replaceRow } from "../tables/replace-row.js";
-import type { MemoryStore } from "./memory-store.js";
+} from "../integrity/stored-record.ts";
+import { replaceRow } from "../tables/replace-row.ts";
+import type { MemoryStore } from "./memory-store.ts";
 
 /** A snapshot of a memory store's records, taken at construction. */
 export class MemoryContent implements ContentSource<StoredRecord> {

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { LEVEL_FIRST } from "../apply/format-level.js";
-import { type AppliedRow, type EngineState, toPosition } from "../apply/state-engine.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { LEVEL_FIRST } from "../apply/format-level.ts";
+import { type AppliedRow, type EngineState, toPosition } from "../apply/state-engine.ts";
 import {
   type EdgeRecord,
   edgeRecord,
@@ -9,9 +9,9 @@ import {
   indexRecord,
   type NodeRecord,
   nodeRecord,
-} from "../graph/records.js";
-import { type RowRecord, rowRecord } from "../tables/row.js";
-import { MemoryStore } from "./memory-store.js";
+} from "../graph/records.ts";
+import { type RowRecord, rowRecord } from "../tables/row.ts";
+import { MemoryStore } from "./memory-store.ts";
 
 const FORMAT = "nornic-memory-1";
 

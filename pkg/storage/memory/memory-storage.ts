@@ -1,6 +1,6 @@
-import { compareUtf8, type LogIndex, NO_POSITION, type Position } from "../../base/index.js";
-import type { User } from "../../base/user-roles.js";
-import { ReplicationError } from "../../replication/errors.js";
+import { compareUtf8, type LogIndex, NO_POSITION, type Position } from "../../base/index.ts";
+import type { User } from "../../base/user-roles.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   type ApplyResult,
   type ComparableContent,
@@ -8,12 +8,12 @@ import {
   type Entry,
   type SnapshotReader,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import { drivenByLogError, OfflineWrites, toOperationResult } from "../apply/offline-writes.js";
-import { StateEngine } from "../apply/state-engine.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
-import { GraphRules } from "../graph/graph-rules.js";
+} from "../../replication/ports/index.ts";
+import { drivenByLogError, OfflineWrites, toOperationResult } from "../apply/offline-writes.ts";
+import { StateEngine } from "../apply/state-engine.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { EdgeQuery, NodeQuery } from "../graph/graph.ts";
+import { GraphRules } from "../graph/graph-rules.ts";
 import {
   checkAfter,
   checkApplied,
@@ -22,18 +22,18 @@ import {
   matchesEdge,
   takePage,
   toChanges,
-} from "../graph/queries.js";
-import { toGraphEdge, toGraphNode } from "../graph/records.js";
-import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.js";
-import { isDefinition } from "../index/definitions.js";
-import { sumContent } from "../integrity/digest-sums.js";
-import { inspectContent } from "../integrity/inspect-content.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import type { Storage } from "../storage.js";
-import { decodeUser, USER_KEYSPACE } from "../users/user.js";
-import { MemoryContent, repairMemory } from "./memory-content.js";
-import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.js";
-import { MemoryStore } from "./memory-store.js";
+} from "../graph/queries.ts";
+import { toGraphEdge, toGraphNode } from "../graph/records.ts";
+import { needsFullScan, remainingIds, selectNodes } from "../graph/select-nodes.ts";
+import { isDefinition } from "../index/definitions.ts";
+import { sumContent } from "../integrity/digest-sums.ts";
+import { inspectContent } from "../integrity/inspect-content.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import type { Storage } from "../storage.ts";
+import { decodeUser, USER_KEYSPACE } from "../users/user.ts";
+import { MemoryContent, repairMemory } from "./memory-content.ts";
+import { decodeSnapshot, encodeSnapshot } from "./memory-snapshot.ts";
+import { MemoryStore } from "./memory-store.ts";
 
 export interface MemoryStorageOptions {
   /**

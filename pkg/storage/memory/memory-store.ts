@@ -1,14 +1,14 @@
-import { compareUtf8 } from "../../base/index.js";
-import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
-import { valueKey } from "../canonical.js";
-import type { CheckEdges, CheckNodes } from "../graph/graph.js";
-import type { GraphStore } from "../graph/graph-rules.js";
-import { matchesEdge } from "../graph/queries.js";
-import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "../graph/records.js";
-import { upToChars } from "../graph/write-set.js";
-import { definitionOf, entryKey, isDefinition } from "../index/definitions.js";
-import { scanCovered } from "../index/membership.js";
-import { MemoryTableRows } from "./memory-table-rows.js";
+import { compareUtf8 } from "../../base/index.ts";
+import type { AppliedRow, AppliedRows } from "../apply/state-engine.ts";
+import { valueKey } from "../canonical.ts";
+import type { CheckEdges, CheckNodes } from "../graph/graph.ts";
+import type { GraphStore } from "../graph/graph-rules.ts";
+import { matchesEdge } from "../graph/queries.ts";
+import { type EdgeRecord, type IndexRecord, indexId, type NodeRecord } from "../graph/records.ts";
+import { upToChars } from "../graph/write-set.ts";
+import { definitionOf, entryKey, isDefinition } from "../index/definitions.ts";
+import { scanCovered } from "../index/membership.ts";
+import { MemoryTableRows } from "./memory-table-rows.ts";
 
 /** Results are sorted wherever map insertion order could differ between replicas. */
 export class MemoryStore implements GraphStore, AppliedRows {

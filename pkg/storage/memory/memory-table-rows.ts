@@ -1,5 +1,5 @@
-import type { RowHead, RowRecord } from "../tables/row.js";
-import type { RowStore } from "../tables/row-store.js";
+import type { RowHead, RowRecord } from "../tables/row.ts";
+import type { RowStore } from "../tables/row-store.ts";
 
 /** One map per keyspace. Index definitions are stored, but not used for lookups. */
 export class MemoryTableRows implements RowStore {

@@ -1,26 +1,26 @@
 import { rmSync } from "node:fs";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { Logger } from "../../runtime/index.js";
-import type { StateRules } from "../apply/state-engine.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { StateRules } from "../apply/state-engine.ts";
 import {
   type Connection,
   openConnection,
   readStore,
   withWriteConnection,
-} from "../sqlite/connection.js";
-import { logRepaired, selfRepairRecords } from "../sqlite/integrity/self-repair.js";
-import type { SqliteModel } from "../sqlite/model.js";
-import { openFile } from "../sqlite/open-file.js";
-import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../sqlite/schema.js";
+} from "../sqlite/connection.ts";
+import { logRepaired, selfRepairRecords } from "../sqlite/integrity/self-repair.ts";
+import type { SqliteModel } from "../sqlite/model.ts";
+import { openFile } from "../sqlite/open-file.ts";
+import { isEmptyFile, openProblem, type StoreIdentity, storedFormat } from "../sqlite/schema.ts";
 import {
   installSnapshot,
   removeLeftovers,
   restorePath,
   snapshotPath,
-} from "../sqlite/snapshot-file.js";
-import { toStateMachineError } from "../sqlite/sqlite-error.js";
-import { type Conversion, copyTables, type OnProgress } from "./copy-tables.js";
-import { toIntegerKeys } from "./to-integer-keys.js";
+} from "../sqlite/snapshot-file.ts";
+import { toStateMachineError } from "../sqlite/sqlite-error.ts";
+import { type Conversion, copyTables, type OnProgress } from "./copy-tables.ts";
+import { toIntegerKeys } from "./to-integer-keys.ts";
 
 interface OpenOptions {
   readonly path: string;

@@ -1,13 +1,13 @@
 import { closeSync, openSync, rmSync } from "node:fs";
 import { dirname } from "node:path";
 import Database from "better-sqlite3";
-import { requireSpace } from "../../replication/ports/disk-space.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
-import type { Connection } from "../sqlite/connection.js";
-import { storedFormat, writeFormat } from "../sqlite/schema.js";
-import { toStateMachineError } from "../sqlite/sqlite-error.js";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { usedBytes } from "../../state-machine/sqlite-file/file-size.ts";
+import type { Connection } from "../sqlite/connection.ts";
+import { storedFormat, writeFormat } from "../sqlite/schema.ts";
+import { toStateMachineError } from "../sqlite/sqlite-error.ts";
 
 /** How to write a graph store in another layout. The original is attached as `original`. */
 export interface Conversion {

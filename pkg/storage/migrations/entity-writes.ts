@@ -1,9 +1,9 @@
-import { edgeImage, hasEnd, nodeImage } from "../crdt/apply/images.js";
-import type { Session } from "../crdt/apply/materialize.js";
-import type { Image } from "../crdt/conflicts/conflict-resolver.js";
-import { diffImages, type EntityWrite } from "../crdt/merge/write-change.js";
-import type { Operation } from "../graph/graph.js";
-import type { WriteSet } from "../graph/write-set.js";
+import { edgeImage, hasEnd, nodeImage } from "../crdt/apply/images.ts";
+import type { Session } from "../crdt/apply/materialize.ts";
+import type { Image } from "../crdt/conflicts/conflict-resolver.ts";
+import { diffImages, type EntityWrite } from "../crdt/merge/write-change.ts";
+import type { Operation } from "../graph/graph.ts";
+import type { WriteSet } from "../graph/write-set.ts";
 
 /**
  * Below format level 8: converts a client command's write set into one CRDT write per changed entity.

@@ -1,17 +1,17 @@
 import { closeSync, openSync } from "node:fs";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Entry } from "../../replication/ports/index.js";
-import type { Region } from "../crdt/codec/region-record.js";
-import { REGION_TABLE_NAMES } from "../crdt/store/sqlite-regions.js";
-import { assertNoCorruption } from "../integrity/corruption.js";
-import { openRegionStorage } from "../open-region-storage.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { readStore, withWriteConnection } from "../sqlite/connection.js";
-import { graphModel } from "../sqlite/graph/graph-model.js";
-import { openFile } from "../sqlite/open-file.js";
-import { writeModel } from "../sqlite/schema.js";
-import type { SqliteStorage } from "../sqlite/sqlite-storage.js";
-import { requireSpaceForCopy } from "../sqlite/vacuum.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Region } from "../crdt/codec/region-record.ts";
+import { REGION_TABLE_NAMES } from "../crdt/store/sqlite-regions.ts";
+import { assertNoCorruption } from "../integrity/corruption.ts";
+import { openRegionStorage } from "../open-region-storage.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
+import { readStore, withWriteConnection } from "../sqlite/connection.ts";
+import { graphModel } from "../sqlite/graph/graph-model.ts";
+import { openFile } from "../sqlite/open-file.ts";
+import { writeModel } from "../sqlite/schema.ts";
+import type { SqliteStorage } from "../sqlite/sqlite-storage.ts";
+import { requireSpaceForCopy } from "../sqlite/vacuum.ts";
 
 /**
  * Converts a multi-region store to a single-region graph store in one durable transaction, by

@@ -1,11 +1,11 @@
-import { COMPRESSED_BYTES_MIN, compressBytes } from "../sqlite/compressed-text.js";
-import type { Connection } from "../sqlite/connection.js";
-import { GRAPH_TABLES } from "../sqlite/graph/graph-model.js";
-import { defineLinkChecksum, endKey } from "../sqlite/graph/link-checksum.js";
-import { PACKED_CHARS_MIN, storedProperties } from "../sqlite/graph/stored-properties.js";
-import { type Token, type TokenKind, writeToken } from "../sqlite/graph/tokens.js";
-import { INTEGER_KEY_LAYOUT } from "../sqlite/layout-versions.js";
-import type { Conversion } from "./copy-tables.js";
+import { COMPRESSED_BYTES_MIN, compressBytes } from "../sqlite/compressed-text.ts";
+import type { Connection } from "../sqlite/connection.ts";
+import { GRAPH_TABLES } from "../sqlite/graph/graph-model.ts";
+import { defineLinkChecksum, endKey } from "../sqlite/graph/link-checksum.ts";
+import { PACKED_CHARS_MIN, storedProperties } from "../sqlite/graph/stored-properties.ts";
+import { type Token, type TokenKind, writeToken } from "../sqlite/graph/tokens.ts";
+import { INTEGER_KEY_LAYOUT } from "../sqlite/layout-versions.ts";
+import type { Conversion } from "./copy-tables.ts";
 
 const compressed = (column: string): string =>
   `iif(octet_length(${column}) < ${COMPRESSED_BYTES_MIN}, ${column}, compress(CAST(${column} AS BLOB)))`;

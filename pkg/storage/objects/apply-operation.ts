@@ -1,6 +1,6 @@
-import { unreachable } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { ObjectEffect, ObjectOperation, ObjectResult, Replica } from "./catalogue.js";
+import { unreachable } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { ObjectEffect, ObjectOperation, ObjectResult, Replica } from "./catalogue.ts";
 import {
   liveReplicas,
   type MountedReplica,
@@ -8,8 +8,8 @@ import {
   objectRecord,
   replicasText,
   segmentRecord,
-} from "./records.js";
-import type { CatalogueWriteSet } from "./write-set.js";
+} from "./records.ts";
+import type { CatalogueWriteSet } from "./write-set.ts";
 
 type Step<Op extends ObjectOperation["op"]> = Extract<ObjectOperation, { readonly op: Op }>;
 

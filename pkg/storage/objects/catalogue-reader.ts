@@ -1,10 +1,10 @@
-import { type LogIndex, toLogIndex } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Page } from "../graph/graph.js";
-import { checkLimit, decodeCursor, type Identified, toPage } from "../graph/queries.js";
-import { ContentTotals } from "../integrity/inspect-content.js";
-import { type Connection, limitedBy, type Prepare, statementCache } from "../sqlite/connection.js";
-import { readState } from "../sqlite/schema.js";
+import { type LogIndex, toLogIndex } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Page } from "../graph/graph.ts";
+import { checkLimit, decodeCursor, type Identified, toPage } from "../graph/queries.ts";
+import { ContentTotals } from "../integrity/inspect-content.ts";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../sqlite/connection.ts";
+import { readState } from "../sqlite/schema.ts";
 import type {
   CatalogueCounts,
   Evictable,
@@ -12,10 +12,10 @@ import type {
   PendingPut,
   Segment,
   StoredObject,
-} from "./catalogue.js";
-import { hashOf, keyOf } from "./catalogue-record.js";
-import { liveReplicas, type MountOf, type ObjectRecord, type SegmentRecord } from "./records.js";
-import { CatalogueContent, OBJECT_COLUMNS, SEGMENT_COLUMNS } from "./sqlite-catalogue.js";
+} from "./catalogue.ts";
+import { hashOf, keyOf } from "./catalogue-record.ts";
+import { liveReplicas, type MountOf, type ObjectRecord, type SegmentRecord } from "./records.ts";
+import { CatalogueContent, OBJECT_COLUMNS, SEGMENT_COLUMNS } from "./sqlite-catalogue.ts";
 
 /** Reads committed data. Each call sees one consistent state. */
 export class CatalogueReader {

@@ -1,5 +1,5 @@
-import type { JsonValue } from "../../base/index.js";
-import type { ContentShape } from "../integrity/inspect-content.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { ContentShape } from "../integrity/inspect-content.ts";
 import {
   type ObjectRecord,
   objectHash,
@@ -7,7 +7,7 @@ import {
   type SegmentRecord,
   segmentHash,
   segmentRecord,
-} from "./records.js";
+} from "./records.ts";
 
 /** A record that the digest covers. Leases and pins are not replicated, so they are not. */
 export type CatalogueRecord =

@@ -1,6 +1,6 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import type { StateMachine } from "../../replication/ports/index.js";
-import type { Change, Page } from "../graph/graph.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { StateMachine } from "../../replication/ports/index.ts";
+import type { Change, Page } from "../graph/graph.ts";
 
 /**
  * The location of one copy of an object: a byte range in a segment. A segment is a storage area

@@ -1,14 +1,14 @@
-import { isSafeCount } from "../../base/ids.js";
+import { isSafeCount } from "../../base/ids.ts";
 import {
   type Envelope,
   type Fields,
   invalid,
   toObject,
-} from "../../replication/command-envelope.js";
-import type { EncodedCommand } from "../graph/commands.js";
-import { checkIdentifier, invalid as invalidField, tooLarge } from "../graph/validate.js";
-import type { ObjectOperation } from "./catalogue.js";
-import { OBJECT_LIMITS } from "./limits.js";
+} from "../../replication/command-envelope.ts";
+import type { EncodedCommand } from "../graph/commands.ts";
+import { checkIdentifier, invalid as invalidField, tooLarge } from "../graph/validate.ts";
+import type { ObjectOperation } from "./catalogue.ts";
+import { OBJECT_LIMITS } from "./limits.ts";
 
 /** The codes come from the range reserved for state machines other than the graph. */
 export const ObjectCommandType = {

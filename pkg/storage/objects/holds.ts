@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../replication/errors.js";
-import type { Clock } from "../../runtime/index.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 /** Keys that are tracked at once. */
 const HOLDS_MAX = 1_000_000;

@@ -1,13 +1,13 @@
-import { isSafeCount } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Replicator } from "../../replication/replicator.js";
-import type { Clock } from "../../runtime/index.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { invalid } from "../graph/validate.js";
-import type { ObjectCatalogue, ObjectOperation, StoredObject } from "./catalogue.js";
-import { encodeObjectOperation } from "./commands.js";
-import { Holds } from "./holds.js";
-import { chooseVictims, findCandidates } from "./plan-eviction.js";
+import { isSafeCount } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Replicator } from "../../replication/replicator.ts";
+import type { Clock } from "../../runtime/index.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { invalid } from "../graph/validate.ts";
+import type { ObjectCatalogue, ObjectOperation, StoredObject } from "./catalogue.ts";
+import { encodeObjectOperation } from "./commands.ts";
+import { Holds } from "./holds.ts";
+import { chooseVictims, findCandidates } from "./plan-eviction.ts";
 
 /** Maximum duration of a lease or pin. */
 const LEASE_MS_MAX = 60 * 60 * 1_000;

@@ -1,13 +1,13 @@
-import type { LogIndex, Position } from "../../base/index.js";
-import type { Digest } from "../../replication/ports/index.js";
-import { silentLogger, type Timers } from "../../runtime/index.js";
-import { openFile } from "../sqlite/open-file.js";
-import { StoreMachine } from "../sqlite/store-machine.js";
-import { type StoreOptions, storeSettings } from "../sqlite/store-options.js";
-import type { ObjectCatalogue, ObjectEffect, PageQuery } from "./catalogue.js";
-import { CatalogueReader } from "./catalogue-reader.js";
-import type { CatalogueRules } from "./rules.js";
-import { catalogueModel } from "./sqlite-catalogue.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { Digest } from "../../replication/ports/index.ts";
+import { silentLogger, type Timers } from "../../runtime/index.ts";
+import { openFile } from "../sqlite/open-file.ts";
+import { StoreMachine } from "../sqlite/store-machine.ts";
+import { type StoreOptions, storeSettings } from "../sqlite/store-options.ts";
+import type { ObjectCatalogue, ObjectEffect, PageQuery } from "./catalogue.ts";
+import { CatalogueReader } from "./catalogue-reader.ts";
+import type { CatalogueRules } from "./rules.ts";
+import { catalogueModel } from "./sqlite-catalogue.ts";
 
 export interface ObjectCatalogueOptions extends StoreOptions {
   /**

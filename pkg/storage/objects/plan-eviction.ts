@@ -1,7 +1,7 @@
-import type { Position } from "../../base/index.js";
-import type { Evictable, ObjectCatalogue } from "./catalogue.js";
-import type { Holds } from "./holds.js";
-import { OBJECT_LIMITS } from "./limits.js";
+import type { Position } from "../../base/index.ts";
+import type { Evictable, ObjectCatalogue } from "./catalogue.ts";
+import type { Holds } from "./holds.ts";
+import { OBJECT_LIMITS } from "./limits.ts";
 
 /** Maximum number of objects that one pass scans, beyond those that were read or pinned. */
 const SCANNED_MAX = 100_000;

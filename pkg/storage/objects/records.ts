@@ -1,5 +1,5 @@
-import { canonicalText, contentHash } from "../canonical.js";
-import type { Replica } from "./catalogue.js";
+import { canonicalText, contentHash } from "../canonical.ts";
+import type { Replica } from "./catalogue.ts";
 
 /** Unmounting its segment invalidates a copy, even if the segment is mounted again. */
 export interface MountedReplica extends Replica {

@@ -1,12 +1,12 @@
-import type { JsonValue } from "../../base/index.js";
-import type { Envelope } from "../../replication/command-envelope.js";
-import { type Counts, type Prepared, refusedBy, type StateRules } from "../apply/state-engine.js";
-import type { DigestSums } from "../integrity/digest-sums.js";
-import { applyObjectOperation } from "./apply-operation.js";
-import type { CatalogueCounts } from "./catalogue.js";
-import { readOperation } from "./commands.js";
-import type { ObjectRecord, SegmentRecord } from "./records.js";
-import { type CatalogueView, CatalogueWriteSet } from "./write-set.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { Envelope } from "../../replication/command-envelope.ts";
+import { type Counts, type Prepared, refusedBy, type StateRules } from "../apply/state-engine.ts";
+import type { DigestSums } from "../integrity/digest-sums.ts";
+import { applyObjectOperation } from "./apply-operation.ts";
+import type { CatalogueCounts } from "./catalogue.ts";
+import { readOperation } from "./commands.ts";
+import type { ObjectRecord, SegmentRecord } from "./records.ts";
+import { type CatalogueView, CatalogueWriteSet } from "./write-set.ts";
 
 /** Each `change…` method is called once for each record that a command changed. */
 export interface CatalogueStore extends CatalogueView {

@@ -1,26 +1,26 @@
-import type { ContentRecord } from "../../replication/ports/index.js";
-import type { AppliedRow } from "../apply/state-engine.js";
-import { checkRecords } from "../integrity/check-records.js";
+import type { ContentRecord } from "../../replication/ports/index.ts";
+import type { AppliedRow } from "../apply/state-engine.ts";
+import { checkRecords } from "../integrity/check-records.ts";
 import {
   type ContentShape,
   type ContentSource,
   ContentTotals,
   inspectContent,
-} from "../integrity/inspect-content.js";
-import { SqliteRows } from "../sqlite/applied-rows.js";
-import type { Connection, Statement } from "../sqlite/connection.js";
-import { idSlices, rowSlices } from "../sqlite/integrity/table-slices.js";
-import { TEXT_KEY_LAYOUT } from "../sqlite/layout-versions.js";
-import type { Repaired, SqliteModel } from "../sqlite/model.js";
+} from "../integrity/inspect-content.ts";
+import { SqliteRows } from "../sqlite/applied-rows.ts";
+import type { Connection, Statement } from "../sqlite/connection.ts";
+import { idSlices, rowSlices } from "../sqlite/integrity/table-slices.ts";
+import { TEXT_KEY_LAYOUT } from "../sqlite/layout-versions.ts";
+import type { Repaired, SqliteModel } from "../sqlite/model.ts";
 import {
   type CatalogueRecord,
   catalogueShape,
   fromValue,
   hashOf,
   keyOf,
-} from "./catalogue-record.js";
-import type { ObjectRecord, SegmentRecord } from "./records.js";
-import { CatalogueRules, type CatalogueStore } from "./rules.js";
+} from "./catalogue-record.ts";
+import type { ObjectRecord, SegmentRecord } from "./records.ts";
+import { CatalogueRules, type CatalogueStore } from "./rules.ts";
 
 const TABLES = `
 CREATE TABLE objects (

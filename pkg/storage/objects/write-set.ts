@@ -1,5 +1,5 @@
-import type { Change } from "../graph/write-set.js";
-import type { MountOf, ObjectRecord, SegmentRecord } from "./records.js";
+import type { Change } from "../graph/write-set.ts";
+import type { MountOf, ObjectRecord, SegmentRecord } from "./records.ts";
 
 export interface CatalogueView {
   object(key: string): ObjectRecord | undefined;

@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { areRowsValid, checkedRows, SqliteRows } from "./applied-rows.js";
+import { areRowsValid, checkedRows, SqliteRows } from "./applied-rows.ts";
 
 it("checks large rows in short slices, and finds a row lost between two of them", () => {
   const connection = new Database(":memory:");

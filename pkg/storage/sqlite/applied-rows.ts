@@ -1,12 +1,12 @@
 import { crc32 } from "node:zlib";
-import type { LogIndex, Position } from "../../base/index.js";
-import type { AppliedRow, AppliedRows } from "../apply/state-engine.js";
-import type { Change, Effect } from "../graph/graph.js";
-import { checkAfter, checkLimit, toChanges } from "../graph/queries.js";
-import { corruptionError, guardRead } from "../integrity/corruption.js";
-import { COMPRESSED_BYTES_MIN, compressBytes, expandText } from "./compressed-text.js";
-import type { Connection, Statement } from "./connection.js";
-import { readState } from "./schema.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { AppliedRow, AppliedRows } from "../apply/state-engine.ts";
+import type { Change, Effect } from "../graph/graph.ts";
+import { checkAfter, checkLimit, toChanges } from "../graph/queries.ts";
+import { corruptionError, guardRead } from "../integrity/corruption.ts";
+import { COMPRESSED_BYTES_MIN, compressBytes, expandText } from "./compressed-text.ts";
+import type { Connection, Statement } from "./connection.ts";
+import { readState } from "./schema.ts";
 
 const COLUMNS =
   'first_index AS "firstIndex", last_index AS "lastIndex", requests, results, effects';

@@ -1,10 +1,10 @@
 /** The chunks of the `RequestArchive`, which are rows of the `meta` table. */
 
-import { isValidChunk } from "../../state-machine/archive-segment.js";
-import type { ChunkTable } from "../../state-machine/request-archive.js";
-import { correctBitFlip } from "../integrity/bit-flip.js";
-import { corruptionError } from "../integrity/corruption.js";
-import type { Connection } from "./connection.js";
+import { isValidChunk } from "../../state-machine/archive-segment.ts";
+import type { ChunkTable } from "../../state-machine/request-archive.ts";
+import { correctBitFlip } from "../integrity/bit-flip.ts";
+import { corruptionError } from "../integrity/corruption.ts";
+import type { Connection } from "./connection.ts";
 
 const keyOf = (number: number): string => `ids:${String(number).padStart(16, "0")}`;
 

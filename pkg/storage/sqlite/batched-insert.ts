@@ -1,4 +1,4 @@
-import type { Connection, Statement } from "./connection.js";
+import type { Connection, Statement } from "./connection.ts";
 
 /** Rows per statement. Larger statements were no faster. */
 const ROWS = 25;

@@ -1,9 +1,9 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import type { Entry } from "../../replication/ports/index.js";
-import { BulkCache } from "./bulk-writes.js";
-import { WRITE_CACHE_KIB } from "./connection.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import { BulkCache } from "./bulk-writes.ts";
+import { WRITE_CACHE_KIB } from "./connection.ts";
 
 it("the page cache is large only while large entries arrive", async () => {
   const connection = new Database(":memory:");

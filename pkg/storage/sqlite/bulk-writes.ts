@@ -2,10 +2,10 @@
  * A bulk load changes index pages at random, and each commit writes all changed pages. So while
  * large entries arrive, the writer commits less often and keeps more pages in memory.
  */
-import type { Entry } from "../../replication/ports/index.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import { processMemoryPlan } from "../../runtime/node/process-memory.js";
-import { type Connection, WRITE_CACHE_KIB } from "./connection.js";
+import type { Entry } from "../../replication/ports/index.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import { processMemoryPlan } from "../../runtime/node/process-memory.ts";
+import { type Connection, WRITE_CACHE_KIB } from "./connection.ts";
 
 const MIB = 1024 * 1024;
 const BULK_ENTRY_BYTES = 32 * 1024;

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Checkpointer } from "./checkpointer.js";
-import { openConnection } from "./connection.js";
+import { Checkpointer } from "./checkpointer.ts";
+import { openConnection } from "./connection.ts";
 
 /** Commits 70 transactions of about 1 MiB, and returns the largest size of the -wal file in MiB. */
 function walMiB(statement: string): number {

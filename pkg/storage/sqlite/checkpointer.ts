@@ -1,10 +1,10 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { freeBytes } from "../../runtime/node/volume.js";
-import type { Connection } from "./connection.js";
-import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { Cancel, Logger, Timers } from "../../runtime/index.ts";
+import { freeBytes } from "../../runtime/node/volume.ts";
+import type { Connection } from "./connection.ts";
+import { isStorageFull, toStateMachineError } from "./sqlite-error.ts";
 
 export interface CheckpointOptions {
   readonly path: string;

@@ -1,6 +1,6 @@
-import type { ByteBudget } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { type Connection, READ_CACHE_KIB } from "./connection.js";
+import type { ByteBudget } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { type Connection, READ_CACHE_KIB } from "./connection.ts";
 
 const KIB = 1_024;
 /** Enough for the inner pages of a few B-trees. The operating system's cache serves the rest. */

@@ -1,9 +1,9 @@
 import { existsSync } from "node:fs";
 import Database from "better-sqlite3";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { checkSqliteBinary } from "../../runtime/node/sqlite.js";
-import { definePropertiesText } from "./graph/stored-properties.js";
-import { toStateMachineError } from "./sqlite-error.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { checkSqliteBinary } from "../../runtime/node/sqlite.ts";
+import { definePropertiesText } from "./graph/stored-properties.ts";
+import { toStateMachineError } from "./sqlite-error.ts";
 
 export type Connection = Database.Database;
 export type Statement = Database.Statement<unknown[]>;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { toLogIndex } from "../../base/index.js";
-import { isValidContent } from "../../replication/ports/index.js";
-import type { Operation } from "../index.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { toLogIndex } from "../../base/index.ts";
+import { isValidContent } from "../../replication/ports/index.ts";
+import type { Operation } from "../index.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
 
 async function open(level: number, options: object) {
   const directory = mkdtempSync(join(tmpdir(), "history-"));

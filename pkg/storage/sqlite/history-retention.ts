@@ -1,10 +1,10 @@
 import { dirname } from "node:path";
-import { toLogIndex } from "../../base/index.js";
-import { volumeBytes } from "../../runtime/node/volume.js";
-import { resultUnavailable } from "../../state-machine/check-results.js";
-import type { AppliedRow } from "../apply/state-engine.js";
-import type { SqliteRows } from "./applied-rows.js";
-import type { Connection, Statement } from "./connection.js";
+import { toLogIndex } from "../../base/index.ts";
+import { volumeBytes } from "../../runtime/node/volume.ts";
+import { resultUnavailable } from "../../state-machine/check-results.ts";
+import type { AppliedRow } from "../apply/state-engine.ts";
+import type { SqliteRows } from "./applied-rows.ts";
+import type { Connection, Statement } from "./connection.ts";
 
 const MIB = 1024 * 1024;
 const DEFAULT_BYTES_MAX = 1024 * MIB;

@@ -5,11 +5,11 @@ import type {
   ContentSums,
   Entry,
   RegionLog,
-} from "../../replication/ports/index.js";
-import type { Counts, StateRules } from "../apply/state-engine.js";
-import type { Findings, IndexCheck } from "../integrity/check-records.js";
-import type { Pause } from "../integrity/inspect-content.js";
-import type { Connection } from "./connection.js";
+} from "../../replication/ports/index.ts";
+import type { Counts, StateRules } from "../apply/state-engine.ts";
+import type { Findings, IndexCheck } from "../integrity/check-records.ts";
+import type { Pause } from "../integrity/inspect-content.ts";
+import type { Connection } from "./connection.ts";
 
 /**
  * A model is a kind of state machine that a SQLite file can hold, such as the graph. It defines the

@@ -1,12 +1,12 @@
 import { existsSync, rmSync, statSync } from "node:fs";
 import { dirname } from "node:path";
-import type { Awaitable } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { FileLock } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { makePrivate } from "../../state-machine/sqlite-file/make-private.js";
-import { removeLeftovers } from "./snapshot-file.js";
+import type { Awaitable } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { FileLock } from "../../runtime/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { makePrivate } from "../../state-machine/sqlite-file/make-private.ts";
+import { removeLeftovers } from "./snapshot-file.ts";
 
 /**
  * Takes `<path>.lock` and passes it to `open`. Releases the lock if `open` fails.

@@ -1,8 +1,8 @@
-import type { Position } from "../../base/index.js";
-import type { User } from "../../base/user-roles.js";
-import { OfflineWrites } from "../apply/offline-writes.js";
-import type { GraphCounts, GraphEdge, GraphNode } from "../graph/graph.js";
-import type { SqliteReader } from "./graph/sqlite-reader.js";
+import type { Position } from "../../base/index.ts";
+import type { User } from "../../base/user-roles.ts";
+import { OfflineWrites } from "../apply/offline-writes.ts";
+import type { GraphCounts, GraphEdge, GraphNode } from "../graph/graph.ts";
+import type { SqliteReader } from "./graph/sqlite-reader.ts";
 
 /** The reads that run in the calling thread, wherever the writer runs. */
 export abstract class PointReads extends OfflineWrites {

@@ -1,4 +1,4 @@
-import { type RegionLog, StateMachineError } from "../../replication/ports/index.js";
+import { type RegionLog, StateMachineError } from "../../replication/ports/index.ts";
 
 /** A view that stays valid when a restore replaces the writer. */
 export function latestRegionLog(latest: () => RegionLog | undefined): RegionLog {

@@ -1,6 +1,6 @@
-import { withWriteConnection } from "./connection.js";
-import { openFile } from "./open-file.js";
-import { writeClusterId } from "./schema.js";
+import { withWriteConnection } from "./connection.ts";
+import { openFile } from "./open-file.ts";
+import { writeClusterId } from "./schema.ts";
 
 /**
  * Changes the cluster id of a store, so that a new cluster can start from it. Durable on return.

@@ -3,8 +3,8 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { openSqliteStorage } from "../index.js";
-import { readState, writeState } from "./schema.js";
+import { openSqliteStorage } from "../index.ts";
+import { readState, writeState } from "./schema.ts";
 
 it("a commit during a read of the state is not mistaken for corruption", async () => {
   const folder = mkdtempSync(join(tmpdir(), "state-"));

@@ -1,19 +1,19 @@
 import { crc32 } from "node:zlib";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { LEVEL_FIRST, LEVEL_NEWEST } from "../apply/format-level.js";
-import { type EngineState, type StateRules, toPosition } from "../apply/state-engine.js";
-import { correctBitFlip } from "../integrity/bit-flip.js";
-import { corruptionError } from "../integrity/corruption.js";
-import { USER_KEYSPACE } from "../users/user.js";
-import type { Connection, Statement } from "./connection.js";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { LEVEL_FIRST, LEVEL_NEWEST } from "../apply/format-level.ts";
+import { type EngineState, type StateRules, toPosition } from "../apply/state-engine.ts";
+import { correctBitFlip } from "../integrity/bit-flip.ts";
+import { corruptionError } from "../integrity/corruption.ts";
+import { USER_KEYSPACE } from "../users/user.ts";
+import type { Connection, Statement } from "./connection.ts";
 import {
   decodeFormat,
   encodeFormat,
   INTEGER_KEY_LAYOUT,
   type StoreFormat,
-} from "./layout-versions.js";
-import type { SqliteModel } from "./model.js";
-import { keyspaceTable, listKeyspaces } from "./tables/table-rows.js";
+} from "./layout-versions.ts";
+import type { SqliteModel } from "./model.ts";
+import { keyspaceTable, listKeyspaces } from "./tables/table-rows.ts";
 
 /**
  * Key in the `meta` table of the layout and the format level. A release that does not support both

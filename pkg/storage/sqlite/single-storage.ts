@@ -1,15 +1,15 @@
-import type { Awaitable, LogIndex, Position } from "../../base/index.js";
-import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
-import type { ComparableContent, Digest, RegionLog } from "../../replication/ports/index.js";
-import type { StateMachineMethod } from "../../replication/ports/state-machine.js";
-import { toOperationResult } from "../apply/offline-writes.js";
-import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state-engine.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.js";
-import type { SqliteReader } from "./graph/sqlite-reader.js";
-import { PointReads } from "./point-reads.js";
-import type { SqliteStorage } from "./sqlite-storage.js";
-import { type MachineOptions, StoreMachine } from "./store-machine.js";
+import type { Awaitable, LogIndex, Position } from "../../base/index.ts";
+import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.ts";
+import type { ComparableContent, Digest, RegionLog } from "../../replication/ports/index.ts";
+import type { StateMachineMethod } from "../../replication/ports/state-machine.ts";
+import { toOperationResult } from "../apply/offline-writes.ts";
+import type { CachedRequest, Counts, Prepared, StateRules } from "../apply/state-engine.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { Change, EdgeQuery, GraphCounts, NodeQuery } from "../graph/graph.ts";
+import type { SqliteReader } from "./graph/sqlite-reader.ts";
+import { PointReads } from "./point-reads.ts";
+import type { SqliteStorage } from "./sqlite-storage.ts";
+import { type MachineOptions, StoreMachine } from "./store-machine.ts";
 
 /** What the rules of a plain graph and of a region have in common. */
 export interface GraphCommandRules extends StateRules {

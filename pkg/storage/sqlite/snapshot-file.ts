@@ -9,31 +9,31 @@ import {
 } from "node:fs";
 import { rm } from "node:fs/promises";
 import { basename, dirname, join } from "node:path";
-import type { Awaitable, Position } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { requireSpace } from "../../replication/ports/disk-space.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
 import {
   type ContentCheck,
   damageText,
   isValidContent,
   type SnapshotReader,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import { readChunks, writeAndClose } from "../../runtime/files.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import { nextTurn } from "../../runtime/node/time.js";
-import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
-import type { EngineState, StateRules } from "../apply/state-engine.js";
-import { assertNoCorruption } from "../integrity/corruption.js";
-import type { Pause } from "../integrity/inspect-content.js";
-import { copyTables } from "../migrations/copy-tables.js";
-import { toIntegerKeys } from "../migrations/to-integer-keys.js";
-import { type Connection, openConnection } from "./connection.js";
-import { checkStore } from "./integrity/check-store.js";
-import type { SqliteModel } from "./model.js";
-import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.js";
-import { toStateMachineError } from "./sqlite-error.js";
+} from "../../replication/ports/index.ts";
+import { readChunks, writeAndClose } from "../../runtime/files.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.ts";
+import { nextTurn } from "../../runtime/node/time.ts";
+import { usedBytes } from "../../state-machine/sqlite-file/file-size.ts";
+import type { EngineState, StateRules } from "../apply/state-engine.ts";
+import { assertNoCorruption } from "../integrity/corruption.ts";
+import type { Pause } from "../integrity/inspect-content.ts";
+import { copyTables } from "../migrations/copy-tables.ts";
+import { toIntegerKeys } from "../migrations/to-integer-keys.ts";
+import { type Connection, openConnection } from "./connection.ts";
+import { checkStore } from "./integrity/check-store.ts";
+import type { SqliteModel } from "./model.ts";
+import { openProblem, readState, type StoreIdentity, storedFormat, storedModel } from "./schema.ts";
+import { toStateMachineError } from "./sqlite-error.ts";
 
 export function snapshotPath(path: string, number: number): string {
   return `${path}.snapshot-${number}`;

@@ -1,8 +1,8 @@
 import { closeSync, openSync, unlinkSync, writeFileSync } from "node:fs";
-import { isError } from "../../base/built-ins.js";
-import { isNoSpace } from "../../base/index.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { isSqliteCorruption } from "../integrity/corruption.js";
+import { isError } from "../../base/built-ins.ts";
+import { isNoSpace } from "../../base/index.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { isSqliteCorruption } from "../integrity/corruption.ts";
 
 /** Large enough that no file system stores the test write inline in its metadata. */
 const PROBE_BYTES = 64 * 1024;

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { openSqliteStorage } from "../open-sqlite-storage.js";
-import { checkSqliteVersion, openConnection, sqliteVersion } from "./connection.js";
-import { toStateMachineError } from "./sqlite-error.js";
-import type { SqliteStorageOptions } from "./sqlite-storage.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { openSqliteStorage } from "../open-sqlite-storage.ts";
+import { checkSqliteVersion, openConnection, sqliteVersion } from "./connection.ts";
+import { toStateMachineError } from "./sqlite-error.ts";
+import type { SqliteStorageOptions } from "./sqlite-storage.ts";
 
 let folder: string;
 let path: string;

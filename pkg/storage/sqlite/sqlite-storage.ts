@@ -1,10 +1,10 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { User } from "../../base/user-roles.js";
-import type { Digest } from "../../replication/ports/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
-import type { CachedRequest } from "../apply/state-engine.js";
-import type { Storage } from "../storage.js";
-import type { StoreOptions } from "./store-options.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { User } from "../../base/user-roles.ts";
+import type { Digest } from "../../replication/ports/index.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
+import type { CachedRequest } from "../apply/state-engine.ts";
+import type { Storage } from "../storage.ts";
+import type { StoreOptions } from "./store-options.ts";
 
 /** Graph storage in one SQLite file. */
 export interface SqliteStorage extends Storage {

@@ -1,6 +1,6 @@
 import { dirname } from "node:path";
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
 import {
   type ApplyResult,
   type ContentCheck,
@@ -10,17 +10,17 @@ import {
   type FormatInfo,
   type RegionLog,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
-import type { Cancel, Timers } from "../../runtime/index.js";
-import { freeCommandGarbage } from "../../runtime/node/command-garbage.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import type { ChunkTable } from "../../state-machine/request-archive.js";
-import { fileBytes } from "../../state-machine/sqlite-file/file-size.js";
-import { OpenFiles } from "../../state-machine/sqlite-file/open-files.js";
-import { drivenByLogError } from "../apply/offline-writes.js";
-import type { Slices } from "../apply/slices.js";
+} from "../../replication/ports/index.ts";
+import type { ReclaimedSpace } from "../../replication/ports/state-machine.ts";
+import type { Cancel, Timers } from "../../runtime/index.ts";
+import { freeCommandGarbage } from "../../runtime/node/command-garbage.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.ts";
+import type { ChunkTable } from "../../state-machine/request-archive.ts";
+import { fileBytes } from "../../state-machine/sqlite-file/file-size.ts";
+import { OpenFiles } from "../../state-machine/sqlite-file/open-files.ts";
+import { drivenByLogError } from "../apply/offline-writes.ts";
+import type { Slices } from "../apply/slices.ts";
 import {
   type CachedRequest,
   type EngineState,
@@ -28,34 +28,34 @@ import {
   type Prepared,
   StateEngine,
   type StateRules,
-} from "../apply/state-engine.js";
-import { changesFloor } from "../graph/queries.js";
-import { isCorruptionError, isSqliteCorruption } from "../integrity/corruption.js";
-import { openInCurrentLayout } from "../migrations/convert-store.js";
-import { areRowsValid, SqliteRows } from "./applied-rows.js";
-import { chunkTable, storedChunks } from "./archived-ids.js";
-import { BulkCache, hasBulkEntry } from "./bulk-writes.js";
-import { Checkpointer, type CheckpointOptions } from "./checkpointer.js";
-import { type Connection, closeWithoutCheckpoint } from "./connection.js";
-import { HistoryRetention } from "./history-retention.js";
-import { checkExpectedDigest } from "./integrity/repair.js";
+} from "../apply/state-engine.ts";
+import { changesFloor } from "../graph/queries.ts";
+import { isCorruptionError, isSqliteCorruption } from "../integrity/corruption.ts";
+import { openInCurrentLayout } from "../migrations/convert-store.ts";
+import { areRowsValid, SqliteRows } from "./applied-rows.ts";
+import { chunkTable, storedChunks } from "./archived-ids.ts";
+import { BulkCache, hasBulkEntry } from "./bulk-writes.ts";
+import { Checkpointer, type CheckpointOptions } from "./checkpointer.ts";
+import { type Connection, closeWithoutCheckpoint } from "./connection.ts";
+import { HistoryRetention } from "./history-retention.ts";
+import { checkExpectedDigest } from "./integrity/repair.ts";
 import {
   logRepaired,
   repairIndexes,
   selfRepairFile,
   selfRepairStore,
-} from "./integrity/self-repair.js";
-import { INTEGER_KEY_LAYOUT } from "./layout-versions.js";
-import type { ModelStore, SqliteModel } from "./model.js";
+} from "./integrity/self-repair.ts";
+import { INTEGER_KEY_LAYOUT } from "./layout-versions.ts";
+import type { ModelStore, SqliteModel } from "./model.ts";
 import {
   assertNothingStored,
   prepareSchema,
   readState,
   type StoreIdentity,
   writeState,
-} from "./schema.js";
-import { isStorageFull, toStateMachineError } from "./sqlite-error.js";
-import { vacuumStore } from "./vacuum.js";
+} from "./schema.ts";
+import { isStorageFull, toStateMachineError } from "./sqlite-error.ts";
+import { vacuumStore } from "./vacuum.ts";
 
 export interface WriterOptions<Rules extends StateRules> extends CheckpointOptions {
   readonly model: SqliteModel<Rules>;

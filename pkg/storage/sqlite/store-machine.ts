@@ -1,6 +1,6 @@
 import { rmSync } from "node:fs";
-import type { Awaitable, LogIndex, Position } from "../../base/index.js";
-import { ReplicationError } from "../../replication/errors.js";
+import type { Awaitable, LogIndex, Position } from "../../base/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import type {
   ApplyResult,
   ComparableContent,
@@ -10,19 +10,19 @@ import type {
   RegionLog,
   SnapshotReader,
   StateMachine,
-} from "../../replication/ports/index.js";
-import type { ReclaimedSpace } from "../../replication/ports/state-machine.js";
-import type { Clock, FileLock } from "../../runtime/index.js";
-import { nextTurn } from "../../runtime/node/time.js";
-import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.js";
-import type { Change } from "../graph/graph.js";
-import { checkApplied, toLaggingError } from "../graph/queries.js";
-import { ignoreCorruption } from "../integrity/corruption.js";
-import { readChanges } from "./applied-rows.js";
-import { type Connection, openConnection } from "./connection.js";
-import { ContentView } from "./integrity/content-view.js";
-import { isWalNearLimit, scrubPace } from "./integrity/scrub-pace.js";
-import { latestRegionLog } from "./region-log.js";
+} from "../../replication/ports/index.ts";
+import type { ReclaimedSpace } from "../../replication/ports/state-machine.ts";
+import type { Clock, FileLock } from "../../runtime/index.ts";
+import { nextTurn } from "../../runtime/node/time.ts";
+import type { CachedRequest, Outcome, Prepared, StateRules } from "../apply/state-engine.ts";
+import type { Change } from "../graph/graph.ts";
+import { checkApplied, toLaggingError } from "../graph/queries.ts";
+import { ignoreCorruption } from "../integrity/corruption.ts";
+import { readChanges } from "./applied-rows.ts";
+import { type Connection, openConnection } from "./connection.ts";
+import { ContentView } from "./integrity/content-view.ts";
+import { isWalNearLimit, scrubPace } from "./integrity/scrub-pace.ts";
+import { latestRegionLog } from "./region-log.ts";
 import {
   checkSnapshot,
   copyDatabase,
@@ -30,9 +30,9 @@ import {
   receiveSnapshot,
   restorePath,
   verifyStore,
-} from "./snapshot-file.js";
-import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.js";
-import { StoreSnapshots } from "./store-snapshots.js";
+} from "./snapshot-file.ts";
+import { openWriter, type SqliteWriter, type WriterOptions } from "./sqlite-writer.ts";
+import { StoreSnapshots } from "./store-snapshots.ts";
 
 export interface MachineOptions<Rules extends StateRules, Reader> extends WriterOptions<Rules> {
   /** The lock on the database file. Released by `close`. */

@@ -1,5 +1,5 @@
-import type { Logger } from "../../runtime/index.js";
-import { STORAGE_LIMITS } from "../limits.js";
+import type { Logger } from "../../runtime/index.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
 
 export interface StoreOptions {
   /** The database file. Its directory is created if missing. */

@@ -1,10 +1,10 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import type { SnapshotReader } from "../../replication/ports/index.js";
-import type { Timers } from "../../runtime/index.js";
-import { FileSnapshots } from "../../state-machine/sqlite-file/file-snapshots.js";
-import { type Connection, openConnection } from "./connection.js";
-import { committedState, openSnapshot, snapshotPath } from "./snapshot-file.js";
-import { toStateMachineError } from "./sqlite-error.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { SnapshotReader } from "../../replication/ports/index.ts";
+import type { Timers } from "../../runtime/index.ts";
+import { FileSnapshots } from "../../state-machine/sqlite-file/file-snapshots.ts";
+import { type Connection, openConnection } from "./connection.ts";
+import { committedState, openSnapshot, snapshotPath } from "./snapshot-file.ts";
+import { toStateMachineError } from "./sqlite-error.ts";
 
 export interface StoreSnapshotsDeps {
   readonly path: string;

@@ -1,14 +1,14 @@
 import { dirname } from "node:path";
-import { requireSpace } from "../../replication/ports/disk-space.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
 import {
   areTemporaryFilesInMemory,
   temporaryDirectory,
-} from "../../runtime/node/temporary-files.js";
-import { usedBytes } from "../../state-machine/sqlite-file/file-size.js";
-import { type Connection, withWriteConnection } from "./connection.js";
-import { toStateMachineError } from "./sqlite-error.js";
+} from "../../runtime/node/temporary-files.ts";
+import { usedBytes } from "../../state-machine/sqlite-file/file-size.ts";
+import { type Connection, withWriteConnection } from "./connection.ts";
+import { toStateMachineError } from "./sqlite-error.ts";
 
 const MIB = 1024 * 1024;
 /** Up to this size, the temporary copy is built in memory. */

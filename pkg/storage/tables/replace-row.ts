@@ -1,5 +1,5 @@
-import type { StoredRecord } from "../integrity/stored-record.js";
-import type { RowStore } from "./row-store.js";
+import type { StoredRecord } from "../integrity/stored-record.ts";
+import type { RowStore } from "./row-store.ts";
 
 /** Overwrites or deletes the row with this `rowId` unconditionally, for repair. */
 export function replaceRow(rows: RowStore, id: string, record: StoredRecord | undefined): void {

@@ -1,19 +1,19 @@
-import { isSafeCount } from "../../base/ids.js";
-import { CommandType } from "../../replication/command.js";
-import { invalid, toObject } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.js";
-import type { EncodedCommand } from "../graph/commands.js";
-import type { Precondition } from "../graph/graph.js";
-import { checkJsonValues } from "../json-values.js";
-import { STORAGE_LIMITS } from "../limits.js";
-import { isKeyspaceName } from "./row.js";
+import { isSafeCount } from "../../base/ids.ts";
+import { CommandType } from "../../replication/command.ts";
+import { invalid, toObject } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { isFeatureEnabled, LEVEL_NEWEST } from "../apply/format-level.ts";
+import type { EncodedCommand } from "../graph/commands.ts";
+import type { Precondition } from "../graph/graph.ts";
+import { checkJsonValues } from "../json-values.ts";
+import { STORAGE_LIMITS } from "../limits.ts";
+import { isKeyspaceName } from "./row.ts";
 import {
   INDEX_KEYSPACE,
   NOTIFICATION_KEYSPACE,
   parseIndexDeclaration,
   parseNotification,
-} from "./row-store.js";
+} from "./row-store.ts";
 
 /** A write, or a precondition on the state before the command. */
 export type RowStep =

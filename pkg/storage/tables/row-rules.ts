@@ -1,15 +1,15 @@
-import type { Refusal } from "../../replication/command-envelope.js";
-import { estimateRowsCost } from "../apply/command-cost.js";
+import type { Refusal } from "../../replication/command-envelope.ts";
+import { estimateRowsCost } from "../apply/command-cost.ts";
 import {
   type ParsedCommand,
   type Prepared,
   refusedBy,
   refusedCommand,
-} from "../apply/state-engine.js";
-import type { DigestSums } from "../integrity/digest-sums.js";
-import { rowId, rowRecord } from "./row.js";
-import { decodeRows, type RowCommand, type RowStep } from "./row-command.js";
-import { NOTIFICATION_KEYSPACE, parseNotification, type RowStore } from "./row-store.js";
+} from "../apply/state-engine.ts";
+import type { DigestSums } from "../integrity/digest-sums.ts";
+import { rowId, rowRecord } from "./row.ts";
+import { decodeRows, type RowCommand, type RowStep } from "./row-command.ts";
+import { NOTIFICATION_KEYSPACE, parseNotification, type RowStore } from "./row-store.ts";
 
 type Keyed = Extract<RowStep, { readonly key: string }>;
 

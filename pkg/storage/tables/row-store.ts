@@ -1,5 +1,5 @@
-import type { NotificationEffect } from "../graph/graph.js";
-import type { RowHead, RowRecord } from "./row.js";
+import type { NotificationEffect } from "../graph/graph.ts";
+import type { RowHead, RowRecord } from "./row.ts";
 
 /**
  * Stores rows by keyspace: a named set of rows, such as one SQL table. A keyspace is created when

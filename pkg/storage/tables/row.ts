@@ -1,4 +1,4 @@
-import { contentHash } from "../canonical.js";
+import { contentHash } from "../canonical.ts";
 
 /**
  * A row of an SQL table, or an auxiliary row such as an entry of a unique constraint. Storage does

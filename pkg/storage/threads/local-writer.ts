@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import { type Awaitable, invariant, type Position } from "../../base/index.js";
+import { type Awaitable, invariant, type Position } from "../../base/index.ts";
 import type {
   ComparableContent,
   ContentQuery,
@@ -9,32 +9,32 @@ import type {
   Entry,
   SnapshotReader,
   StateMachine,
-} from "../../replication/ports/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import type { Remote } from "../../threads/thread-calls.js";
-import { toOperationResult } from "../apply/offline-writes.js";
-import type { CachedRequest } from "../apply/state-engine.js";
-import { RegionalRules } from "../crdt/apply/regional-rules.js";
-import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { OperationResult } from "../graph/graph.js";
-import { ignoreCorruption } from "../integrity/corruption.js";
-import { type Connection, openConnection } from "../sqlite/connection.js";
-import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
-import { latestRegionLog } from "../sqlite/region-log.js";
-import type { GraphCommandRules } from "../sqlite/single-storage.js";
+} from "../../replication/ports/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import type { Remote } from "../../threads/thread-calls.ts";
+import { toOperationResult } from "../apply/offline-writes.ts";
+import type { CachedRequest } from "../apply/state-engine.ts";
+import { RegionalRules } from "../crdt/apply/regional-rules.ts";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { OperationResult } from "../graph/graph.ts";
+import { ignoreCorruption } from "../integrity/corruption.ts";
+import { type Connection, openConnection } from "../sqlite/connection.ts";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.ts";
+import { latestRegionLog } from "../sqlite/region-log.ts";
+import type { GraphCommandRules } from "../sqlite/single-storage.ts";
 import {
   checkSnapshot,
   installSnapshot,
   receiveSnapshot,
   restorePath,
-} from "../sqlite/snapshot-file.js";
-import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.js";
-import { StoreSnapshots } from "../sqlite/store-snapshots.js";
-import type { ReaderCalls } from "./reader-worker.js";
-import { threadModel } from "./thread-models.js";
-import type { StoreSettings } from "./worker-messages.js";
+} from "../sqlite/snapshot-file.ts";
+import { openWriter, type SqliteWriter } from "../sqlite/sqlite-writer.ts";
+import { StoreSnapshots } from "../sqlite/store-snapshots.ts";
+import type { ReaderCalls } from "./reader-worker.ts";
+import { threadModel } from "./thread-models.ts";
+import type { StoreSettings } from "./worker-messages.ts";
 
 /** A store's state machine, and the calls of the thread that opened the storage. */
 export interface StorageWriter {

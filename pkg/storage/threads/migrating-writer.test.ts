@@ -1,11 +1,11 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { Entries } from "../../../test/contract/entries.js";
-import { VirtualTime } from "../../../test/support/index.js";
-import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { nextTick, systemTimers } from "../../runtime/node/time.js";
-import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.js";
-import { StoreSnapshots } from "../sqlite/store-snapshots.js";
-import { MigratingWriter } from "./migrating-writer.js";
+import { Entries } from "../../../test/contract/entries.ts";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { type Entry, type StateMachine, StateMachineError } from "../../replication/ports/index.ts";
+import { nextTick, systemTimers } from "../../runtime/node/time.ts";
+import { createMemoryStorage, type MemoryStorage } from "../memory/memory-storage.ts";
+import { StoreSnapshots } from "../sqlite/store-snapshots.ts";
+import { MigratingWriter } from "./migrating-writer.ts";
 
 const LIMIT = { ticksMax: 10_000 };
 

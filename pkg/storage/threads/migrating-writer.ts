@@ -1,20 +1,20 @@
-import type { Awaitable, Position } from "../../base/index.js";
-import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.js";
+import type { Awaitable, Position } from "../../base/index.ts";
+import { callMethod, forwardMethods } from "../../replication/ports/forwarding-state-machine.ts";
 import {
   type ApplyResult,
   type Entry,
   type StateMachine,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import type { Cancel, Clock, Timers } from "../../runtime/index.js";
-import { APPLY_AHEAD_MAX } from "../../state-machine/state-machine-port.js";
-import type { Slices } from "../apply/slices.js";
-import type { CachedRequest } from "../apply/state-engine.js";
-import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { OperationResult } from "../graph/graph.js";
-import { hasBulkEntry } from "../sqlite/bulk-writes.js";
-import type { BackgroundReader, StorageWriter } from "./local-writer.js";
+} from "../../replication/ports/index.ts";
+import type { Cancel, Clock, Timers } from "../../runtime/index.ts";
+import { APPLY_AHEAD_MAX } from "../../state-machine/state-machine-port.ts";
+import type { Slices } from "../apply/slices.ts";
+import type { CachedRequest } from "../apply/state-engine.ts";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { OperationResult } from "../graph/graph.ts";
+import { hasBulkEntry } from "../sqlite/bulk-writes.ts";
+import type { BackgroundReader, StorageWriter } from "./local-writer.ts";
 
 /** Initial delay before the writer migrates back to the shared thread. */
 const RETURN_DELAY_MS = 10_000;

@@ -1,21 +1,21 @@
 import { workerData } from "node:worker_threads";
-import type { LogIndex, Position } from "../../base/index.js";
-import type { ContentQuery, Digest } from "../../replication/ports/index.js";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { serveCalls } from "../../threads/thread-calls.js";
-import type { EngineState } from "../apply/state-engine.js";
-import { RegionFileReader } from "../crdt/store/region-reader.js";
-import type { EdgeQuery, NodeQuery } from "../graph/graph.js";
-import { type Connection, openConnection } from "../sqlite/connection.js";
-import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
-import { shardsOf } from "../sqlite/integrity/check-store.js";
-import { ContentView } from "../sqlite/integrity/content-view.js";
-import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.js";
-import { readState } from "../sqlite/schema.js";
-import { copyDatabase, verifyStore } from "../sqlite/snapshot-file.js";
-import { REGIONAL, threadModel } from "./thread-models.js";
-import type { ReaderWorkerData } from "./worker-messages.js";
+import type { LogIndex, Position } from "../../base/index.ts";
+import type { ContentQuery, Digest } from "../../replication/ports/index.ts";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { serveCalls } from "../../threads/thread-calls.ts";
+import type { EngineState } from "../apply/state-engine.ts";
+import { RegionFileReader } from "../crdt/store/region-reader.ts";
+import type { EdgeQuery, NodeQuery } from "../graph/graph.ts";
+import { type Connection, openConnection } from "../sqlite/connection.ts";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.ts";
+import { shardsOf } from "../sqlite/integrity/check-store.ts";
+import { ContentView } from "../sqlite/integrity/content-view.ts";
+import { isWalNearLimit, scrubPace } from "../sqlite/integrity/scrub-pace.ts";
+import { readState } from "../sqlite/schema.ts";
+import { copyDatabase, verifyStore } from "../sqlite/snapshot-file.ts";
+import { REGIONAL, threadModel } from "./thread-models.ts";
+import type { ReaderWorkerData } from "./worker-messages.ts";
 
 collectOnRequest();
 

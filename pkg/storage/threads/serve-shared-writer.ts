@@ -1,11 +1,11 @@
 import type { MessagePort } from "node:worker_threads";
-import type { StateMachine } from "../../replication/ports/index.js";
-import { nextTick, systemClock, systemTimers } from "../../runtime/node/time.js";
-import { BackgroundReader, LocalWriter } from "./local-writer.js";
-import { MigratingWriter } from "./migrating-writer.js";
-import { serveWriter, toWriterDeps } from "./serve-writer.js";
-import type { WriterWorkerData } from "./worker-messages.js";
-import { WorkerWriter } from "./writer-proxy.js";
+import type { StateMachine } from "../../replication/ports/index.ts";
+import { nextTick, systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { BackgroundReader, LocalWriter } from "./local-writer.ts";
+import { MigratingWriter } from "./migrating-writer.ts";
+import { serveWriter, toWriterDeps } from "./serve-writer.ts";
+import type { WriterWorkerData } from "./worker-messages.ts";
+import { WorkerWriter } from "./writer-proxy.ts";
 
 /**
  * Entry point of the thread that writes to the store and also runs another component, such as

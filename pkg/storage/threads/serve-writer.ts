@@ -1,9 +1,9 @@
 import { type MessagePort, parentPort } from "node:worker_threads";
-import type { Logger } from "../../runtime/index.js";
-import { serveStateMachine } from "../../state-machine/state-machine-port.js";
-import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
-import type { StorageWriter, WriterDeps } from "./local-writer.js";
-import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
+import type { Logger } from "../../runtime/index.ts";
+import { serveStateMachine } from "../../state-machine/state-machine-port.ts";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.ts";
+import type { StorageWriter, WriterDeps } from "./local-writer.ts";
+import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.ts";
 
 /** A dedicated writer thread serves `detach`, and a shared one serves `lodge`. */
 interface PlacementCalls {

@@ -1,10 +1,10 @@
-import { invariant } from "../../base/index.js";
-import { REGION_RULES } from "../crdt/merge/rules.js";
-import { regionModel } from "../crdt/store/region-model.js";
-import { graphModel } from "../sqlite/graph/graph-model.js";
-import type { SqliteModel } from "../sqlite/model.js";
-import type { GraphCommandRules } from "../sqlite/single-storage.js";
-import type { StoreSettings } from "./worker-messages.js";
+import { invariant } from "../../base/index.ts";
+import { REGION_RULES } from "../crdt/merge/rules.ts";
+import { regionModel } from "../crdt/store/region-model.ts";
+import { graphModel } from "../sqlite/graph/graph-model.ts";
+import type { SqliteModel } from "../sqlite/model.ts";
+import type { GraphCommandRules } from "../sqlite/single-storage.ts";
+import type { StoreSettings } from "./worker-messages.ts";
 
 /** A worker receives only the model's name, because functions cannot cross threads. */
 export function threadModel({ identity }: StoreSettings): SqliteModel<GraphCommandRules> {

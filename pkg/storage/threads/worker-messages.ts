@@ -1,6 +1,6 @@
 import type { MessagePort } from "node:worker_threads";
-import type { LogFields, LogLevel } from "../../runtime/index.js";
-import type { StoreIdentity } from "../sqlite/schema.js";
+import type { LogFields, LogLevel } from "../../runtime/index.ts";
+import type { StoreIdentity } from "../sqlite/schema.ts";
 
 /** Startup settings of both the writer and the reader workers. */
 export interface StoreSettings {

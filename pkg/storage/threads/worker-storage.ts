@@ -1,41 +1,41 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import { hasField } from "../../base/has-field.js";
+import { hasField } from "../../base/has-field.ts";
 import {
   type Awaitable,
   closeAllInOrder,
   type LogIndex,
   NO_POSITION,
   type Position,
-} from "../../base/index.js";
-import type { Arguments, Method } from "../../base/methods.js";
-import type { User } from "../../base/user-roles.js";
-import { ReplicationError } from "../../replication/errors.js";
+} from "../../base/index.ts";
+import type { Arguments, Method } from "../../base/methods.ts";
+import type { User } from "../../base/user-roles.ts";
+import { ReplicationError } from "../../replication/errors.ts";
 import {
   callMethod,
   forwardMethods,
   type StateMachineMethods,
-} from "../../replication/ports/forwarding-state-machine.js";
+} from "../../replication/ports/forwarding-state-machine.ts";
 import {
   type ComparableContent,
   type Digest,
   type StateMachine,
   StateMachineError,
-} from "../../replication/ports/index.js";
-import type { Cancel, FileLock, Logger } from "../../runtime/index.js";
+} from "../../replication/ports/index.ts";
+import type { Cancel, FileLock, Logger } from "../../runtime/index.ts";
 import {
   MERGE_THREAD_LIMITS,
   THREAD_LIMITS,
   WIDE_THREAD_LIMITS,
-} from "../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../runtime/node/threads.js";
+} from "../../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../../runtime/node/threads.ts";
 import {
   APPLY_AHEAD_MAX,
   connectStateMachine,
   type WriterPortSource,
-} from "../../state-machine/state-machine-port.js";
-import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
-import type { CachedRequest } from "../apply/state-engine.js";
-import type { DecodedCommand } from "../graph/commands.js";
+} from "../../state-machine/state-machine-port.ts";
+import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.ts";
+import type { CachedRequest } from "../apply/state-engine.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
 import type {
   Change,
   EdgeQuery,
@@ -44,22 +44,22 @@ import type {
   NodeQuery,
   OperationResult,
   Page,
-} from "../graph/graph.js";
-import { checkApplied, checkPosition, toLaggingError } from "../graph/queries.js";
-import { type Connection, openConnection } from "../sqlite/connection.js";
-import { SqliteReader } from "../sqlite/graph/sqlite-reader.js";
-import { PointReads } from "../sqlite/point-reads.js";
-import type { SqliteStorage, SqliteStorageOptions } from "../sqlite/sqlite-storage.js";
-import type { OwnerCalls } from "./local-writer.js";
-import type { ReaderCalls } from "./reader-worker.js";
-import type { WriterCalls } from "./serve-writer.js";
-import { threadModel } from "./thread-models.js";
+} from "../graph/graph.ts";
+import { checkApplied, checkPosition, toLaggingError } from "../graph/queries.ts";
+import { type Connection, openConnection } from "../sqlite/connection.ts";
+import { SqliteReader } from "../sqlite/graph/sqlite-reader.ts";
+import { PointReads } from "../sqlite/point-reads.ts";
+import type { SqliteStorage, SqliteStorageOptions } from "../sqlite/sqlite-storage.ts";
+import type { OwnerCalls } from "./local-writer.ts";
+import type { ReaderCalls } from "./reader-worker.ts";
+import type { WriterCalls } from "./serve-writer.ts";
+import { threadModel } from "./thread-models.ts";
 import type {
   ReaderWorkerData,
   StoreSettings,
   WorkerLogLine,
   WriterWorkerData,
-} from "./worker-messages.js";
+} from "./worker-messages.ts";
 
 /** Startup timeout: time for the threads to open the file. Progress of a conversion restarts it. */
 const START_MS_MAX = 600_000;

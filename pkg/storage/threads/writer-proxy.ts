@@ -1,18 +1,18 @@
 import { MessageChannel, type Worker } from "node:worker_threads";
-import { hasField } from "../../base/has-field.js";
-import type { Position } from "../../base/index.js";
-import { type StateMachine, StateMachineError } from "../../replication/ports/index.js";
-import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../runtime/node/threads.js";
-import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.js";
-import { connectCalls, type Remote, relayCalls } from "../../threads/thread-calls.js";
-import type { CachedRequest } from "../apply/state-engine.js";
-import type { ConflictNotifications } from "../crdt/conflicts/notifications.js";
-import type { DecodedCommand } from "../graph/commands.js";
-import type { OperationResult } from "../graph/graph.js";
-import type { StorageWriter, WriterDeps } from "./local-writer.js";
-import type { WriterCalls } from "./serve-writer.js";
-import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.js";
+import { hasField } from "../../base/has-field.ts";
+import type { Position } from "../../base/index.ts";
+import { type StateMachine, StateMachineError } from "../../replication/ports/index.ts";
+import { WIDE_THREAD_LIMITS } from "../../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../../runtime/node/threads.ts";
+import { APPLY_AHEAD_MAX, connectStateMachine } from "../../state-machine/state-machine-port.ts";
+import { connectCalls, type Remote, relayCalls } from "../../threads/thread-calls.ts";
+import type { CachedRequest } from "../apply/state-engine.ts";
+import type { ConflictNotifications } from "../crdt/conflicts/notifications.ts";
+import type { DecodedCommand } from "../graph/commands.ts";
+import type { OperationResult } from "../graph/graph.ts";
+import type { StorageWriter, WriterDeps } from "./local-writer.ts";
+import type { WriterCalls } from "./serve-writer.ts";
+import type { WorkerLogLine, WriterWorkerData } from "./worker-messages.ts";
 
 /**
  * Proxy for the storage writer when it runs in a child worker thread. The current thread relays the

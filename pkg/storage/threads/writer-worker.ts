@@ -1,8 +1,8 @@
 import { workerData } from "node:worker_threads";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { LocalWriter } from "./local-writer.js";
-import { serveWriter, toWriterDeps } from "./serve-writer.js";
-import type { WriterWorkerData } from "./worker-messages.js";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { LocalWriter } from "./local-writer.ts";
+import { serveWriter, toWriterDeps } from "./serve-writer.ts";
+import type { WriterWorkerData } from "./worker-messages.ts";
 
 collectOnRequest();
 

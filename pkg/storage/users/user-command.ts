@@ -1,7 +1,7 @@
-import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.js";
-import { CommandType } from "../../replication/command.js";
-import { type Fields, invalid, toObject } from "../../replication/command-envelope.js";
-import type { EncodedCommand } from "../graph/commands.js";
+import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.ts";
+import { CommandType } from "../../replication/command.ts";
+import { type Fields, invalid, toObject } from "../../replication/command-envelope.ts";
+import type { EncodedCommand } from "../graph/commands.ts";
 
 /** One step of a user command. The field names are the stored format. */
 export type UserOperation =

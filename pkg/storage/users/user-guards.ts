@@ -1,8 +1,8 @@
-import { invalid, toObject } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { RowStore } from "../tables/row-store.js";
-import { USER_KEYSPACE } from "./user.js";
-import { decodeUserCommand, isUserText } from "./user-command.js";
+import { invalid, toObject } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { RowStore } from "../tables/row-store.ts";
+import { USER_KEYSPACE } from "./user.ts";
+import { decodeUserCommand, isUserText } from "./user-command.ts";
 
 /** A precondition of a user command: the user is absent, or was last written at or before the index. */
 type UserGuard = readonly [name: string, versionMax: number];

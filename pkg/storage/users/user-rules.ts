@@ -1,16 +1,16 @@
-import type { JsonValue } from "../../base/index.js";
-import type { User } from "../../base/user-roles.js";
-import { CommandType } from "../../replication/command.js";
-import type { Envelope } from "../../replication/command-envelope.js";
-import { isFeatureEnabled } from "../apply/format-level.js";
-import { type ParsedCommand, type Prepared, refusedBy } from "../apply/state-engine.js";
-import type { DigestSums } from "../integrity/digest-sums.js";
-import { writeRows } from "../tables/row-rules.js";
-import type { RowStore } from "../tables/row-store.js";
-import { decodeUser, encodeUser, USER_KEYSPACE } from "./user.js";
-import { decodeUserCommand } from "./user-command.js";
-import { checkUserGuards } from "./user-guards.js";
-import { UserWriteSet } from "./user-write-set.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { User } from "../../base/user-roles.ts";
+import { CommandType } from "../../replication/command.ts";
+import type { Envelope } from "../../replication/command-envelope.ts";
+import { isFeatureEnabled } from "../apply/format-level.ts";
+import { type ParsedCommand, type Prepared, refusedBy } from "../apply/state-engine.ts";
+import type { DigestSums } from "../integrity/digest-sums.ts";
+import { writeRows } from "../tables/row-rules.ts";
+import type { RowStore } from "../tables/row-store.ts";
+import { decodeUser, encodeUser, USER_KEYSPACE } from "./user.ts";
+import { decodeUserCommand } from "./user-command.ts";
+import { checkUserGuards } from "./user-guards.ts";
+import { UserWriteSet } from "./user-write-set.ts";
 
 /** The shortest operation takes about this many bytes. */
 const OPERATION_BYTES = 24;

@@ -1,8 +1,8 @@
-import { unreachable } from "../../base/index.js";
-import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { DROPPED_MARKER, droppedMarker } from "./user.js";
-import type { UserOperation } from "./user-command.js";
+import { unreachable } from "../../base/index.ts";
+import { USER_ROLES, type User, type UserRole } from "../../base/user-roles.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { DROPPED_MARKER, droppedMarker } from "./user.ts";
+import type { UserOperation } from "./user-command.ts";
 
 /** The fields of a user other than its name and roles. */
 export const USER_SETTINGS = [

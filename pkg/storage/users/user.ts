@@ -1,6 +1,6 @@
-import type { User, UserRole } from "../../base/user-roles.js";
-import { corruptionError } from "../integrity/corruption.js";
-import { type RowRecord, rowHash } from "../tables/row.js";
+import type { User, UserRole } from "../../base/user-roles.ts";
+import { corruptionError } from "../integrity/corruption.ts";
+import { type RowRecord, rowHash } from "../tables/row.ts";
 
 /**
  * Users are rows, so digests, repairs and snapshots cover them. The name is not a valid keyspace name,

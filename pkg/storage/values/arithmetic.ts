@@ -1,4 +1,4 @@
-import { ValueError } from "./error.js";
+import { ValueError } from "./error.ts";
 import {
   type Float,
   float,
@@ -8,11 +8,11 @@ import {
   isInteger,
   isNumeric,
   toNumber,
-} from "./numbers.js";
-import { addDurations, DurationValue, scaleDuration } from "./temporal/duration.js";
-import { withSeconds } from "./temporal/instants.js";
-import { shift } from "./temporal/shift.js";
-import { isList, kindOf, typeName, type Value } from "./value.js";
+} from "./numbers.ts";
+import { addDurations, DurationValue, scaleDuration } from "./temporal/duration.ts";
+import { withSeconds } from "./temporal/instants.ts";
+import { shift } from "./temporal/shift.ts";
+import { isList, kindOf, typeName, type Value } from "./value.ts";
 
 /**
  * The operators `+ - * / % ^`. A null operand gives null. Two INTEGERs give an INTEGER, which must

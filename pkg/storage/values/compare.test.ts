@@ -18,7 +18,7 @@ import {
   toStored,
   type Value,
   ValueError,
-} from "./index.js";
+} from "./index.ts";
 
 const map = (entries: Readonly<Record<string, Value>>) => new Map(Object.entries(entries));
 const BIG = 2n ** 63n - 1n;

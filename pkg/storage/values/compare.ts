@@ -1,10 +1,10 @@
-import { compareUtf8 } from "../../base/index.js";
-import { Float, isNumeric, type Numeric } from "./numbers.js";
-import type { PointValue } from "./point.js";
-import { NANOS_PER_DAY, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./temporal/calendar.js";
-import { type DurationValue, SECONDS_PER_MONTH } from "./temporal/duration.js";
-import type { DateTimeValue, TimeValue } from "./temporal/instants.js";
-import { isList, isMap, kindOf, type Value, type ValueKind, type ValueMap } from "./value.js";
+import { compareUtf8 } from "../../base/index.ts";
+import { Float, isNumeric, type Numeric } from "./numbers.ts";
+import type { PointValue } from "./point.ts";
+import { NANOS_PER_DAY, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./temporal/calendar.ts";
+import { type DurationValue, SECONDS_PER_MONTH } from "./temporal/duration.ts";
+import type { DateTimeValue, TimeValue } from "./temporal/instants.ts";
+import { isList, isMap, kindOf, type Value, type ValueKind, type ValueMap } from "./value.ts";
 
 /** The rank of each type in ascending ORDER BY. INTEGER and FLOAT share a rank. */
 export const TYPE_RANKS: Readonly<Record<ValueKind, number>> = {

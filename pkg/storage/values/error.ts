@@ -9,12 +9,12 @@
 export type ValueErrorCode = "TYPE" | "ARGUMENT" | "ARITHMETIC" | "DATA";
 
 export class ValueError extends Error {
+  readonly code: ValueErrorCode;
+  readonly reason: "division_by_zero" | undefined;
   override readonly name = "ValueError";
-  constructor(
-    readonly code: ValueErrorCode,
-    message: string,
-    readonly reason?: "division_by_zero",
-  ) {
+  constructor(code: ValueErrorCode, message: string, reason?: "division_by_zero") {
     super(message);
+    this.code = code;
+    this.reason = reason;
   }
 }

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { constructPoint, isWithinBox, pointDistance, type Value } from "./index.js";
+import { constructPoint, isWithinBox, pointDistance, type Value } from "./index.ts";
 
 const point = (fields: Readonly<Record<string, Value>>) =>
   constructPoint(new Map(Object.entries(fields)));

@@ -1,7 +1,7 @@
-import { ValueError } from "./error.js";
-import { Float, float, toNumber } from "./numbers.js";
-import { PointValue, REFERENCE_SYSTEMS } from "./point.js";
-import { isMap, typeName, type Value, type ValueMap } from "./value.js";
+import { ValueError } from "./error.ts";
+import { Float, float, toNumber } from "./numbers.ts";
+import { PointValue, REFERENCE_SYSTEMS } from "./point.ts";
+import { isMap, typeName, type Value, type ValueMap } from "./value.ts";
 
 /**
  * The Cartesian and geographic name of each coordinate. Geographic ones are in degrees and metres.

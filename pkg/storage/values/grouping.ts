@@ -1,5 +1,5 @@
-import { Float } from "./numbers.js";
-import { isList, isMap, type Value } from "./value.js";
+import { Float } from "./numbers.ts";
+import { isList, isMap, type Value } from "./value.ts";
 
 /** Keeps encoded values, such as lists, distinct from strings, which are their own keys. */
 const KEY_PREFIX = "\u0001";

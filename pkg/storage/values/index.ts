@@ -19,12 +19,12 @@ export {
   power,
   scalarToString,
   subtract,
-} from "./arithmetic.js";
-export { compare, equals, order } from "./compare.js";
-export { ValueError, type ValueErrorCode } from "./error.js";
-export { constructPoint, isWithinBox, pointDistance } from "./geometry.js";
-export { groupingKey } from "./grouping.js";
-export { fromJson, type JsonFormat, toJson } from "./json.js";
+} from "./arithmetic.ts";
+export { compare, equals, order } from "./compare.ts";
+export { ValueError, type ValueErrorCode } from "./error.ts";
+export { constructPoint, isWithinBox, pointDistance } from "./geometry.ts";
+export { groupingKey } from "./grouping.ts";
+export { fromJson, type JsonFormat, toJson } from "./json.ts";
 export {
   Float,
   float,
@@ -33,14 +33,14 @@ export {
   integer,
   integerIfWhole,
   toNumber,
-} from "./numbers.js";
-export { MessageWriter } from "./packstream/message-writer.js";
-export { Packer, type PackStreamFormat } from "./packstream/packer.js";
-export { UNPACK_DEPTH_MAX, Unpacker } from "./packstream/unpacker.js";
-export { fromPlain, type Plain, toPlain } from "./plain.js";
-export { PointValue } from "./point.js";
-export { estimateBytes } from "./size.js";
-export { SORT_KEY_BYTES_KEPT, sampleKey, sortKey } from "./sort-key.js";
+} from "./numbers.ts";
+export { MessageWriter } from "./packstream/message-writer.ts";
+export { Packer, type PackStreamFormat } from "./packstream/packer.ts";
+export { UNPACK_DEPTH_MAX, Unpacker } from "./packstream/unpacker.ts";
+export { fromPlain, type Plain, toPlain } from "./plain.ts";
+export { PointValue } from "./point.ts";
+export { estimateBytes } from "./size.ts";
+export { SORT_KEY_BYTES_KEPT, sampleKey, sortKey } from "./sort-key.ts";
 export {
   edgeFromStored,
   fromStored,
@@ -54,8 +54,8 @@ export {
   storedText,
   toStored,
   toStoredMap,
-} from "./stored.js";
-export { type BetweenUnit, durationBetween } from "./temporal/between.js";
+} from "./stored.ts";
+export { type BetweenUnit, durationBetween } from "./temporal/between.ts";
 export {
   civilOf,
   dayOfWeek,
@@ -64,22 +64,22 @@ export {
   daysOf,
   plusMonths,
   weekOf,
-} from "./temporal/calendar.js";
-export { componentNames, temporalComponent } from "./temporal/components.js";
+} from "./temporal/calendar.ts";
+export { componentNames, temporalComponent } from "./temporal/components.ts";
 export {
   constructTemporal,
   datetimeOfEpoch,
   parseTemporal,
-} from "./temporal/construct.js";
-export { DurationValue } from "./temporal/duration.js";
+} from "./temporal/construct.ts";
+export { DurationValue } from "./temporal/duration.ts";
 export {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
-} from "./temporal/instants.js";
-export { truncateTemporal } from "./temporal/truncate.js";
-export { zoneOffsetAt } from "./temporal/zone.js";
+} from "./temporal/instants.ts";
+export { truncateTemporal } from "./temporal/truncate.ts";
+export { zoneOffsetAt } from "./temporal/zone.ts";
 export {
   EdgeValue,
   isHashedId,
@@ -95,7 +95,7 @@ export {
   type Value,
   type ValueKind,
   type ValueMap,
-} from "./value.js";
+} from "./value.ts";
 export {
   type Similarity,
   toVector,
@@ -103,4 +103,4 @@ export {
   type VectorMatrix,
   VectorQuery,
   VectorUnpacker,
-} from "./vector/vector.js";
+} from "./vector/vector.ts";

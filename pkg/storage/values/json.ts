@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "./error.js";
-import { Float, toNumber } from "./numbers.js";
-import { fromStored, setOwn, type Tag, toStored } from "./stored.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { ValueError } from "./error.ts";
+import { Float, toNumber } from "./numbers.ts";
+import { fromStored, setOwn, type Tag, toStored } from "./stored.ts";
 import {
   type EdgeValue,
   isList,
@@ -10,7 +10,7 @@ import {
   type PathValue,
   type Value,
   type ValueMap,
-} from "./value.js";
+} from "./value.ts";
 
 /**
  * The two JSON formats of values over HTTP. `readable` is plain JSON: a date or an INTEGER above

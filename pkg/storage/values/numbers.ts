@@ -1,4 +1,4 @@
-import { ValueError } from "./error.js";
+import { ValueError } from "./error.ts";
 
 /** A 64-bit integer: a `number` up to 2^53 - 1 (never -0), and a `bigint` beyond. */
 export type Integer = number | bigint;
@@ -8,7 +8,11 @@ export type Integer = number | bigint;
  * to 2^53 - 1, or -0. Every other FLOAT is a plain `number`. `float` picks the representation.
  */
 export class Float {
-  constructor(readonly value: number) {}
+  readonly value: number;
+
+  constructor(value: number) {
+    this.value = value;
+  }
 
   get kind(): "float" {
     return "float";

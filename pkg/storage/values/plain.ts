@@ -1,19 +1,19 @@
-import { isMap as isAnyMap, isDate, isPlainObject } from "../../base/built-ins.js";
-import type { JsonValue } from "../../base/index.js";
-import { ValueError } from "./error.js";
-import { Float, integer } from "./numbers.js";
-import { PointValue } from "./point.js";
-import { setOwn } from "./stored.js";
-import { datetimeOfEpoch } from "./temporal/construct.js";
-import { DurationValue } from "./temporal/duration.js";
+import { isMap as isAnyMap, isDate, isPlainObject } from "../../base/built-ins.ts";
+import type { JsonValue } from "../../base/index.ts";
+import { ValueError } from "./error.ts";
+import { Float, integer } from "./numbers.ts";
+import { PointValue } from "./point.ts";
+import { setOwn } from "./stored.ts";
+import { datetimeOfEpoch } from "./temporal/construct.ts";
+import { DurationValue } from "./temporal/duration.ts";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "./temporal/instants.js";
-import { isList, isMap, type Temporal, type Value } from "./value.js";
+} from "./temporal/instants.ts";
+import { isList, isMap, type Temporal, type Value } from "./value.ts";
 
 /** A query result value as the library returns it, in native JavaScript types where they exist. */
 export type Plain =

@@ -1,5 +1,5 @@
-import { ValueError } from "./error.js";
-import { formatFloat } from "./numbers.js";
+import { ValueError } from "./error.ts";
+import { formatFloat } from "./numbers.ts";
 
 interface ReferenceSystem {
   readonly name: string;
@@ -19,17 +19,14 @@ export const REFERENCE_SYSTEMS: ReadonlyMap<number, ReferenceSystem> = new Map([
  * degrees.
  */
 export class PointValue {
+  readonly srid: number;
   readonly x: number;
   readonly y: number;
   readonly z: number | null;
 
   /** @throws ValueError `ARGUMENT` for an unknown SRID or invalid coordinates */
-  constructor(
-    readonly srid: number,
-    x: number,
-    y: number,
-    z: number | null = null,
-  ) {
+  constructor(srid: number, x: number, y: number, z: number | null = null) {
+    this.srid = srid;
     const system = REFERENCE_SYSTEMS.get(srid);
     if (system === undefined)
       throw new ValueError(

@@ -1,4 +1,4 @@
-import { isList, isMap, PathValue, type Value } from "./value.js";
+import { isList, isMap, PathValue, type Value } from "./value.ts";
 
 /** Longer lists are estimated from a sample of this many items. */
 const SAMPLE = 32;

@@ -1,9 +1,9 @@
-import { compareUtf8 } from "../../base/index.js";
-import { averageSeconds, TYPE_RANKS } from "./compare.js";
-import { Float, type Integer } from "./numbers.js";
-import { NANOS_PER_SECOND } from "./temporal/calendar.js";
-import { utcOf } from "./temporal/zoned.js";
-import { isList, isMap, kindOf, type Value } from "./value.js";
+import { compareUtf8 } from "../../base/index.ts";
+import { averageSeconds, TYPE_RANKS } from "./compare.ts";
+import { Float, type Integer } from "./numbers.ts";
+import { NANOS_PER_SECOND } from "./temporal/calendar.ts";
+import { utcOf } from "./temporal/zoned.ts";
+import { isList, isMap, kindOf, type Value } from "./value.ts";
 
 /**
  * An order-preserving encoding for range indexes: keys compare bytewise as `order` compares the

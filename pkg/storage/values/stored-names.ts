@@ -1,4 +1,4 @@
-import { isUnescaped, storedName } from "./stored.js";
+import { isUnescaped, storedName } from "./stored.ts";
 
 /**
  * Applies `storedName` to the `property` of any operation and to the `properties` of

@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../base/index.js";
-import { ValueError } from "./error.js";
-import { Float, float, integer } from "./numbers.js";
-import { PointValue } from "./point.js";
+import type { JsonObject, JsonValue } from "../../base/index.ts";
+import { ValueError } from "./error.ts";
+import { Float, float, integer } from "./numbers.ts";
+import { PointValue } from "./point.ts";
 import {
   parseDate,
   parseDuration,
@@ -9,7 +9,7 @@ import {
   parseLocalTime,
   parseStoredDateTime,
   parseTime,
-} from "./temporal/parse.js";
+} from "./temporal/parse.ts";
 import {
   EdgeValue,
   isList,
@@ -19,7 +19,7 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "./value.js";
+} from "./value.ts";
 
 /**
  * Type tags of the stored form, the JSON encoding in which property values are stored. Values that
@@ -206,7 +206,11 @@ export function parseStoredMap(text: string): ValueMap {
 }
 
 class StoredProperties implements PropertySource {
-  constructor(readonly text: string) {}
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
 
   read(): ValueMap {
     return parseStoredMap(this.text);

@@ -1,7 +1,7 @@
-import type { Float } from "./numbers.js";
-import type { PointValue } from "./point.js";
-import type { DurationValue } from "./temporal/duration.js";
-import type { Instant } from "./temporal/instants.js";
+import type { Float } from "./numbers.ts";
+import type { PointValue } from "./point.ts";
+import type { DurationValue } from "./temporal/duration.ts";
+import type { Instant } from "./temporal/instants.ts";
 
 /** A Cypher value. Values are immutable. */
 export type Value =
@@ -30,13 +30,13 @@ export interface PropertySource {
 }
 
 export class NodeValue {
+  readonly id: string;
+  readonly labels: readonly string[];
   #properties: ValueMap | PropertySource;
 
-  constructor(
-    readonly id: string,
-    readonly labels: readonly string[],
-    properties: ValueMap | PropertySource,
-  ) {
+  constructor(id: string, labels: readonly string[], properties: ValueMap | PropertySource) {
+    this.id = id;
+    this.labels = labels;
     this.#properties = properties;
   }
 
@@ -52,15 +52,23 @@ export class NodeValue {
 
 /** A relationship. `from` and `to` give its stored direction, however a path traverses it. */
 export class EdgeValue {
+  readonly id: string;
+  readonly type: string;
+  readonly from: string;
+  readonly to: string;
   #properties: ValueMap | PropertySource;
 
   constructor(
-    readonly id: string,
-    readonly type: string,
-    readonly from: string,
-    readonly to: string,
+    id: string,
+    type: string,
+    from: string,
+    to: string,
     properties: ValueMap | PropertySource,
   ) {
+    this.id = id;
+    this.type = type;
+    this.from = from;
+    this.to = to;
     this.#properties = properties;
   }
 
@@ -76,10 +84,13 @@ export class EdgeValue {
 
 /** `edges[i]` joins `nodes[i]` and `nodes[i + 1]`, in either direction. */
 export class PathValue {
-  constructor(
-    readonly nodes: readonly NodeValue[],
-    readonly edges: readonly EdgeValue[],
-  ) {}
+  readonly nodes: readonly NodeValue[];
+  readonly edges: readonly EdgeValue[];
+
+  constructor(nodes: readonly NodeValue[], edges: readonly EdgeValue[]) {
+    this.nodes = nodes;
+    this.edges = edges;
+  }
 
   get kind(): "path" {
     return "path";

@@ -1,9 +1,9 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyFloat, anyInteger, anyStorable } from "../../../test/support/values.js";
-import type { JsonValue } from "../../base/index.js";
-import { canonicalText } from "../canonical.js";
-import { withTypesOf } from "../graph/kept-types.js";
+import { anyFloat, anyInteger, anyStorable } from "../../../test/support/values.ts";
+import type { JsonValue } from "../../base/index.ts";
+import { canonicalText } from "../canonical.ts";
+import { withTypesOf } from "../graph/kept-types.ts";
 import {
   DateValue,
   equals,
@@ -21,7 +21,7 @@ import {
   toPlain,
   toStored,
   type Value,
-} from "./index.js";
+} from "./index.ts";
 
 const anyNumber = fc.oneof(anyInteger, anyFloat);
 /** Generates pairs of values that are often nearly equal. */

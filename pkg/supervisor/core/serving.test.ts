@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { SUPERVISOR_LIMITS } from "../limits.js";
-import { SUPERVISOR_RULES } from "./rules.js";
-import { initialState } from "./state.js";
-import { stepSupervisor } from "./step.js";
+import { SUPERVISOR_LIMITS } from "../limits.ts";
+import { SUPERVISOR_RULES } from "./rules.ts";
+import { initialState } from "./state.ts";
+import { stepSupervisor } from "./step.ts";
 
 const SERVING = { listener: "own", blockedMs: 0, isWaiting: false };
 const SILENT = { ...SERVING, listener: "none" };

@@ -3,8 +3,8 @@
  * and the other members' view all follow from `notServing`.
  */
 
-import { BLOCKED_MS, blockedText } from "../../replication/client/application-status.js";
-import type { Observation, Progress, SupervisorOptions, SupervisorStep } from "./state.js";
+import { BLOCKED_MS, blockedText } from "../../replication/client/application-status.ts";
+import type { Observation, Progress, SupervisorOptions, SupervisorStep } from "./state.ts";
 
 export interface NotServing {
   readonly kind: "listener" | "blocked" | "check" | "path" | "refused";

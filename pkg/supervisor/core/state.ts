@@ -1,5 +1,5 @@
-import type { SUPERVISOR_LIMITS } from "../limits.js";
-import type { SupervisorRules } from "./rules.js";
+import type { SUPERVISOR_LIMITS } from "../limits.ts";
+import type { SupervisorRules } from "./rules.ts";
 
 /** How the command's first process ended, or why it could not start. */
 export interface Exit {

@@ -5,9 +5,9 @@
  *     idle → preparing → running → terminating → settling → idle, backoff, preparing or stopped
  */
 
-import { invariant } from "../../base/index.js";
-import { BLOCKED_MS } from "../../replication/client/application-status.js";
-import { initialProgress, isServer, recordListener, recordObservation } from "./serving.js";
+import { invariant } from "../../base/index.ts";
+import { BLOCKED_MS } from "../../replication/client/application-status.ts";
+import { initialProgress, isServer, recordListener, recordObservation } from "./serving.ts";
 import {
   backoffMs,
   type Exit,
@@ -17,8 +17,8 @@ import {
   type SupervisorInput,
   type SupervisorState,
   type SupervisorStep,
-} from "./state.js";
-import { onSurvey, onTakeoverEnded } from "./takeover.js";
+} from "./state.ts";
+import { onSurvey, onTakeoverEnded } from "./takeover.ts";
 
 export function stepSupervisor(step: SupervisorStep, input: SupervisorInput): void {
   if (step.state.phase.name === "stopped") return;

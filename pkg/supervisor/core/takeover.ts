@@ -7,14 +7,14 @@
  * instance has been stable somewhere.
  */
 
-import { rememberServer } from "./serving.js";
+import { rememberServer } from "./serving.ts";
 import {
   backoffMs,
   type NodeView,
   type Report,
   type SupervisorStep,
   type Survey,
-} from "./state.js";
+} from "./state.ts";
 
 type Reading = Omit<SupervisorStep, "effects">;
 

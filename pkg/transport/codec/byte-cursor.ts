@@ -1,5 +1,5 @@
-import { asBuffer } from "../../base/bytes.js";
-import type { Literal } from "./literal.js";
+import { asBuffer } from "../../base/bytes.ts";
+import type { Literal } from "./literal.ts";
 
 /**
  * A fast-path scanner for canonical JSON: the exact bytes that this package's encoder produces, as

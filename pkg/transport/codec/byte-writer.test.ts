@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ByteWriter } from "./byte-writer.js";
+import { ByteWriter } from "./byte-writer.ts";
 
 it("writes the same digits as String, up to the largest safe integer", () => {
   const powers = Array.from({ length: 16 }, (_, exponent) => 10 ** exponent);

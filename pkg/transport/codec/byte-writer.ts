@@ -1,5 +1,5 @@
-import { PLAIN } from "./byte-cursor.js";
-import type { Literal } from "./literal.js";
+import { PLAIN } from "./byte-cursor.ts";
+import type { Literal } from "./literal.ts";
 
 /** Characters that `JSON.stringify` escapes differently from NornicDB. */
 const SPECIAL = /[<>&\u2028\u2029\ufffd\b\f\ud800-\udfff]/;

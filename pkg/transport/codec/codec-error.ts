@@ -3,12 +3,12 @@ export type CodecErrorCode =
 
 /** A message that cannot be decoded or encoded; `field` names the offending field. */
 export class CodecError extends Error {
+  readonly code: CodecErrorCode;
+  readonly field: string | undefined;
   override readonly name = "CodecError";
-  constructor(
-    readonly code: CodecErrorCode,
-    message: string,
-    readonly field?: string,
-  ) {
+  constructor(code: CodecErrorCode, message: string, field?: string) {
     super(message);
+    this.code = code;
+    this.field = field;
   }
 }

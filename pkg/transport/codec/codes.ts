@@ -1,4 +1,4 @@
-import { MessageType } from "../../replication/ports/index.js";
+import { MessageType } from "../../replication/ports/index.ts";
 
 export { MessageType };
 

@@ -3,14 +3,14 @@ import {
   envelopeHead,
   envelopeTail,
   parseAttempt,
-} from "../../replication/command-envelope.js";
-import type { ByteCursor } from "./byte-cursor.js";
-import { quote } from "./byte-writer.js";
-import { CodecError } from "./codec-error.js";
-import { type ExactValue, parseExact } from "./exact-json.js";
-import { literal } from "./literal.js";
-import { foldKeys, toCount, toText } from "./schema.js";
-import { canonicalTime, isCanonicalTime, ZERO_TIME } from "./timestamp.js";
+} from "../../replication/command-envelope.ts";
+import type { ByteCursor } from "./byte-cursor.ts";
+import { quote } from "./byte-writer.ts";
+import { CodecError } from "./codec-error.ts";
+import { type ExactValue, parseExact } from "./exact-json.ts";
+import { literal } from "./literal.ts";
+import { foldKeys, toCount, toText } from "./schema.ts";
+import { canonicalTime, isCanonicalTime, ZERO_TIME } from "./timestamp.ts";
 
 /**
  * A replicated command in NornicDB's wire format, which distinguishes a null `data` from an empty

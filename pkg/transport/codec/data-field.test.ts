@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { PeerPayload } from "../../replication/ports/index.js";
-import { FRAME_HEADER_BYTES } from "../frame/frame-parser.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType } from "./codes.js";
-import { decodeEnvelope, encodeFrame } from "./envelope.js";
+import type { PeerPayload } from "../../replication/ports/index.ts";
+import { FRAME_HEADER_BYTES } from "../frame/frame-parser.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType } from "./codes.ts";
+import { decodeEnvelope, encodeFrame } from "./envelope.ts";
 
 const type = MessageType.installSnapshot;
 const bodyOf = (payload: PeerPayload) =>

@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../base/index.js";
-import type { PeerPayload } from "../../replication/ports/index.js";
-import type { ByteWriter } from "./byte-writer.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType, messageName } from "./codes.js";
-import { parseOpen } from "./open-json.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { PeerPayload } from "../../replication/ports/index.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType, messageName } from "./codes.ts";
+import { parseOpen } from "./open-json.ts";
 
 /*
  * Binary payloads travel in a final `data` field: base64 on the wire, a Uint8Array in memory. They

@@ -1,14 +1,14 @@
-import type { JsonValue } from "../../base/index.js";
-import type { PeerPayload } from "../../replication/ports/index.js";
-import { ByteCursor } from "./byte-cursor.js";
-import { type ByteWriter, quote } from "./byte-writer.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType } from "./codes.js";
-import { canonicalCommand, skipCanonicalCommand } from "./command.js";
-import { type ExactValue, parseExact } from "./exact-json.js";
-import { literal } from "./literal.js";
-import type { AppendEntries, LogEntry, WALBatch, WALEntry } from "./messages.js";
-import { toSafeJson } from "./open-json.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { PeerPayload } from "../../replication/ports/index.ts";
+import { ByteCursor } from "./byte-cursor.ts";
+import { type ByteWriter, quote } from "./byte-writer.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType } from "./codes.ts";
+import { canonicalCommand, skipCanonicalCommand } from "./command.ts";
+import { type ExactValue, parseExact } from "./exact-json.ts";
+import { literal } from "./literal.ts";
+import type { AppendEntries, LogEntry, WALBatch, WALEntry } from "./messages.ts";
+import { toSafeJson } from "./open-json.ts";
 import {
   foldKeys,
   type Integers,
@@ -20,7 +20,7 @@ import {
   toText,
   writeCount,
   writeExtra,
-} from "./schema.js";
+} from "./schema.ts";
 
 /** Typical encoded size of a log entry in bytes, excluding its command. */
 const ENTRY_FRAME_BYTES = 80;

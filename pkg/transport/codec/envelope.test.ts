@@ -1,12 +1,12 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { VECTORS } from "../../../test/support/codec-vectors.js";
-import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType } from "./codes.js";
-import { decodeCommand, encodeCommand } from "./command.js";
-import { decodeEnvelope, type Envelope, encodeFrame } from "./envelope.js";
-import type { AppendEntries, Heartbeat, WALBatch } from "./messages.js";
+import { VECTORS } from "../../../test/support/codec-vectors.ts";
+import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType } from "./codes.ts";
+import { decodeCommand, encodeCommand } from "./command.ts";
+import { decodeEnvelope, type Envelope, encodeFrame } from "./envelope.ts";
+import type { AppendEntries, Heartbeat, WALBatch } from "./messages.ts";
 
 const json = (text: string) => Buffer.from(text);
 const decode = (text: string) => decodeEnvelope(json(text));

@@ -1,11 +1,11 @@
-import type { JsonValue } from "../../base/index.js";
-import type { PeerPayload } from "../../replication/ports/index.js";
-import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.js";
-import { ByteCursor } from "./byte-cursor.js";
-import { ByteWriter, quote } from "./byte-writer.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType, messageName, NORNICDB_TYPE_MAX, TYPE_MAX } from "./codes.js";
-import { dataOf, hasDataField, scanDataField, toDataField, writeDataField } from "./data-field.js";
+import type { JsonValue } from "../../base/index.ts";
+import type { PeerPayload } from "../../replication/ports/index.ts";
+import { FRAME_HEADER_BYTES, writeFrameHeader } from "../frame/frame-parser.ts";
+import { ByteCursor } from "./byte-cursor.ts";
+import { ByteWriter, quote } from "./byte-writer.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType, messageName, NORNICDB_TYPE_MAX, TYPE_MAX } from "./codes.ts";
+import { dataOf, hasDataField, scanDataField, toDataField, writeDataField } from "./data-field.ts";
 import {
   entryBytes,
   scanAppendEntries,
@@ -14,10 +14,10 @@ import {
   toWALBatch,
   writeAppendEntries,
   writeWALBatch,
-} from "./entries.js";
-import { type ExactValue, parseExact } from "./exact-json.js";
-import { literal } from "./literal.js";
-import { parseOpen, toSafeJson } from "./open-json.js";
+} from "./entries.ts";
+import { type ExactValue, parseExact } from "./exact-json.ts";
+import { literal } from "./literal.ts";
+import { parseOpen, toSafeJson } from "./open-json.ts";
 import {
   foldKeys,
   fromSchema,
@@ -28,7 +28,7 @@ import {
   toText,
   writeCount,
   writeSchema,
-} from "./schema.js";
+} from "./schema.ts";
 
 /** A decoded frame body. `payload` is undefined if the frame's JSON has no payload field (`p`). */
 export interface Envelope {

@@ -1,4 +1,4 @@
-import { CodecError } from "./codec-error.js";
+import { CodecError } from "./codec-error.ts";
 
 /** A losslessly parsed JSON value: integers that a double cannot hold are `bigint`. */
 export type ExactValue =

@@ -1,4 +1,4 @@
-import { invariant } from "../../base/index.js";
+import { invariant } from "../../base/index.ts";
 
 /** Constant ASCII text, such as a field name, which is compared and written four bytes at a time. */
 export interface Literal {

@@ -1,4 +1,4 @@
-import type { JsonValue } from "../../base/index.js";
+import type { JsonValue } from "../../base/index.ts";
 
 /** Nanoseconds since 1970 as a decimal string, because they exceed the precision of a double. */
 export type Nanoseconds = string;

@@ -1,7 +1,7 @@
-import { closingQuote } from "../../base/bytes.js";
-import type { JsonValue } from "../../base/index.js";
-import { CodecError } from "./codec-error.js";
-import { DEPTH_MAX, type ExactValue, parseExact } from "./exact-json.js";
+import { closingQuote } from "../../base/bytes.ts";
+import type { JsonValue } from "../../base/index.ts";
+import { CodecError } from "./codec-error.ts";
+import { DEPTH_MAX, type ExactValue, parseExact } from "./exact-json.ts";
 
 /** An integer with this many digits is safe unless it begins with 9. */
 const SAFE_DIGITS_MAX = 16;

@@ -1,12 +1,12 @@
-import { isSafeCount, type JsonValue } from "../../base/index.js";
-import type { PeerPayload } from "../../replication/ports/index.js";
-import { ByteCursor } from "./byte-cursor.js";
-import type { ByteWriter } from "./byte-writer.js";
-import { CodecError } from "./codec-error.js";
-import { MessageType, messageName } from "./codes.js";
-import { type ExactValue, parseExact } from "./exact-json.js";
-import { type Literal, literal } from "./literal.js";
-import { toSafeJson } from "./open-json.js";
+import { isSafeCount, type JsonValue } from "../../base/index.ts";
+import type { PeerPayload } from "../../replication/ports/index.ts";
+import { ByteCursor } from "./byte-cursor.ts";
+import type { ByteWriter } from "./byte-writer.ts";
+import { CodecError } from "./codec-error.ts";
+import { MessageType, messageName } from "./codes.ts";
+import { type ExactValue, parseExact } from "./exact-json.ts";
+import { type Literal, literal } from "./literal.ts";
+import { toSafeJson } from "./open-json.ts";
 
 /**
  * How large integers are decoded: `safe` rejects those beyond 2^53 - 1; `exact`, for tools, returns

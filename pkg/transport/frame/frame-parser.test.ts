@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { FRAME_BYTES_MAX, FrameError, FrameParser, writeFrameHeader } from "./frame-parser.js";
+import { FRAME_BYTES_MAX, FrameError, FrameParser, writeFrameHeader } from "./frame-parser.ts";
 
 function frame(body: Uint8Array): Uint8Array {
   const bytes = new Uint8Array(4 + body.length);

@@ -1,4 +1,4 @@
-import { allocateBytes } from "../../base/bytes.js";
+import { allocateBytes } from "../../base/bytes.ts";
 
 /**
  * Maximum size of a frame body in bytes, inclusive. It equals the limit of NornicDB, a separate
@@ -11,12 +11,11 @@ const FIRST_ALLOCATION_BYTES = 64 * 1024;
 const FULL_ALLOCATION_SHARE = 8;
 
 export class FrameError extends Error {
+  readonly code: "FRAME_EMPTY" | "FRAME_TOO_LARGE";
   override readonly name = "FrameError";
-  constructor(
-    readonly code: "FRAME_EMPTY" | "FRAME_TOO_LARGE",
-    message: string,
-  ) {
+  constructor(code: "FRAME_EMPTY" | "FRAME_TOO_LARGE", message: string) {
     super(message);
+    this.code = code;
   }
 }
 

@@ -1,12 +1,12 @@
-import type { NodeId } from "../../base/index.js";
-import { type RequestHandler, TransportError } from "../../replication/ports/index.js";
-import type { Cancel, Listener, Stream } from "../../runtime/index.js";
-import { hostOf } from "./address.js";
-import { ConnectionSlots } from "./connection-slots.js";
-import type { RejectReason, TransportContext } from "./context.js";
-import { acceptHandshake } from "./handshake.js";
-import { Inbound } from "./inbound.js";
-import { Link } from "./link.js";
+import type { NodeId } from "../../base/index.ts";
+import { type RequestHandler, TransportError } from "../../replication/ports/index.ts";
+import type { Cancel, Listener, Stream } from "../../runtime/index.ts";
+import { hostOf } from "./address.ts";
+import { ConnectionSlots } from "./connection-slots.ts";
+import type { RejectReason, TransportContext } from "./context.ts";
+import { acceptHandshake } from "./handshake.ts";
+import { Inbound } from "./inbound.ts";
+import { Link } from "./link.ts";
 
 /** How long the refusal of an inbound peer of another kind is reported. */
 const KIND_CONFLICT_MS = 30_000;

@@ -1,5 +1,5 @@
-import { TransportError } from "../../replication/ports/index.js";
-import type { Address } from "../../runtime/index.js";
+import { TransportError } from "../../replication/ports/index.ts";
+import type { Address } from "../../runtime/index.ts";
 
 /**
  * `host:port`, an IPv6 host in brackets.

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { parseNodeId } from "../../base/index.js";
-import { ConnectionSlots, type SlotLink } from "./connection-slots.js";
-import type { LaneName, Session } from "./handshake.js";
+import { parseNodeId } from "../../base/index.ts";
+import { ConnectionSlots, type SlotLink } from "./connection-slots.ts";
+import type { LaneName, Session } from "./handshake.ts";
 
 function link(): SlotLink & { readonly closed: boolean } {
   const listeners: (() => void)[] = [];

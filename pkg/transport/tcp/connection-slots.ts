@@ -1,4 +1,4 @@
-import type { Session } from "./handshake.js";
+import type { Session } from "./handshake.ts";
 
 const DISPLACED_MAX = 16;
 

@@ -1,7 +1,7 @@
-import type { TlsOptions } from "../../runtime/index.js";
-import { DEFAULT_LIMITS, type TransportLimits, type TransportOptions } from "./options.js";
-import { sameBytes } from "./record-cipher.js";
-import { RejectionLog } from "./rejection-log.js";
+import type { TlsOptions } from "../../runtime/index.ts";
+import { DEFAULT_LIMITS, type TransportLimits, type TransportOptions } from "./options.ts";
+import { sameBytes } from "./record-cipher.ts";
+import { RejectionLog } from "./rejection-log.ts";
 
 const INSTANCE_BYTES = 8;
 
@@ -47,6 +47,7 @@ export function secretsOf({
 
 /** The state shared by all connections of one transport. */
 export class TransportContext {
+  readonly options: TransportOptions;
   readonly limits: TransportLimits;
   tls: TlsOptions | undefined;
   /** The accepted cluster secrets, newest first. Empty if none is required. */
@@ -56,7 +57,8 @@ export class TransportContext {
   readonly #rejected;
   readonly #log = new RejectionLog();
 
-  constructor(readonly options: TransportOptions) {
+  constructor(options: TransportOptions) {
+    this.options = options;
     this.limits = { ...DEFAULT_LIMITS, ...options.limits };
     this.tls = options.tls;
     this.secrets = secretsOf(options);

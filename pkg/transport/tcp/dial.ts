@@ -1,4 +1,4 @@
-import type { Cancel, Stream, Timers } from "../../runtime/index.js";
+import type { Cancel, Stream, Timers } from "../../runtime/index.ts";
 
 /** Two nodes that start together dial each other at the same time, and need no second attempt. */
 const HEDGE_DELAY_MS = 100;

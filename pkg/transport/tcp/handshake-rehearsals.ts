@@ -1,10 +1,10 @@
-import { messageOf } from "../../base/message-of.js";
-import { type PeerAddress, TransportError } from "../../replication/ports/index.js";
-import { parseAddress } from "./address.js";
-import type { TransportContext } from "./context.js";
-import { dialHandshake } from "./handshake.js";
-import { Link } from "./link.js";
-import { isTlsFailure } from "./tls-failure.js";
+import { messageOf } from "../../base/message-of.ts";
+import { type PeerAddress, TransportError } from "../../replication/ports/index.ts";
+import { parseAddress } from "./address.ts";
+import type { TransportContext } from "./context.ts";
+import { dialHandshake } from "./handshake.ts";
+import { Link } from "./link.ts";
+import { isTlsFailure } from "./tls-failure.ts";
 
 /** TR-57: tests the handshake with a peer on a connection of its own, with a lane's timeouts. */
 export class HandshakeRehearsals {

@@ -1,17 +1,17 @@
-import { type NodeId, parseNodeId } from "../../base/index.js";
+import { type NodeId, parseNodeId } from "../../base/index.ts";
 import {
   floorOf,
   LEVEL_FLOOR,
   type PeerGate,
   TransportError,
   WRONG_KIND_HINT,
-} from "../../replication/ports/index.js";
-import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.js";
-import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
-import { type RejectReason, type TransportContext, toRejectReason } from "./context.js";
-import { bodyOf, encodeForLink, type Link, type RecordCiphers } from "./link.js";
-import { mustCheckUser, userRefusal } from "./peer-user.js";
-import { derive, RecordCipher, sameBytes, transcriptOf } from "./record-cipher.js";
+} from "../../replication/ports/index.ts";
+import { MessageType, NORNICDB_TYPE_MAX } from "../codec/codes.ts";
+import { decodeEnvelope, type Envelope } from "../codec/envelope.ts";
+import { type RejectReason, type TransportContext, toRejectReason } from "./context.ts";
+import { bodyOf, encodeForLink, type Link, type RecordCiphers } from "./link.ts";
+import { mustCheckUser, userRefusal } from "./peer-user.ts";
+import { derive, RecordCipher, sameBytes, transcriptOf } from "./record-cipher.ts";
 
 export const PROTOCOL_VERSION_MIN = 1;
 export const PROTOCOL_VERSION_MAX = 1;
@@ -47,12 +47,13 @@ export interface Session {
 }
 
 class Refusal extends Error {
-  constructor(
-    readonly reason: RejectReason,
-    message: string,
-    readonly fromPeer = false,
-  ) {
+  readonly reason: RejectReason;
+  readonly fromPeer: boolean;
+
+  constructor(reason: RejectReason, message: string, fromPeer = false) {
     super(message);
+    this.reason = reason;
+    this.fromPeer = fromPeer;
   }
 }
 

@@ -1,7 +1,7 @@
-import type { NodeId } from "../../base/index.js";
-import type { PeerGate, PeerPayload } from "../../replication/ports/index.js";
-import { MessageType } from "../codec/codes.js";
-import { encodeForLink, type Link } from "./link.js";
+import type { NodeId } from "../../base/index.ts";
+import type { PeerGate, PeerPayload } from "../../replication/ports/index.ts";
+import { MessageType } from "../codec/codes.ts";
+import { encodeForLink, type Link } from "./link.ts";
 
 /** The error code of a request that the peer's gate refused. */
 export const HISTORY_REFUSED = "WRONG_HISTORY";

@@ -1,11 +1,11 @@
-import { type NodeId, parseNodeId } from "../../base/index.js";
-import type { PeerMessage, RequestHandler } from "../../replication/ports/index.js";
-import { isTransportType, MessageType, messageName } from "../codec/codes.js";
-import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
-import type { TransportContext } from "./context.js";
-import type { Session } from "./handshake.js";
-import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
-import { encodeForLink, isSmallEnough, type Link, type RecordCiphers } from "./link.js";
+import { type NodeId, parseNodeId } from "../../base/index.ts";
+import type { PeerMessage, RequestHandler } from "../../replication/ports/index.ts";
+import { isTransportType, MessageType, messageName } from "../codec/codes.ts";
+import { decodeEnvelope, type Envelope } from "../codec/envelope.ts";
+import type { TransportContext } from "./context.ts";
+import type { Session } from "./handshake.ts";
+import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.ts";
+import { encodeForLink, isSmallEnough, type Link, type RecordCiphers } from "./link.ts";
 
 const LEGACY_PEER = parseNodeId("legacy-peer") as NodeId;
 /** A quarter of the shortest timeout of an append. */

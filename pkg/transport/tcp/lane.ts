@@ -1,22 +1,22 @@
-import { InFlightMap, type NodeId } from "../../base/index.js";
+import { InFlightMap, type NodeId } from "../../base/index.ts";
 import {
   type CallOptions,
   isConnectionRefused,
   kindConflictOf,
   type PeerMessage,
   TransportError,
-} from "../../replication/ports/index.js";
-import type { Cancel } from "../../runtime/index.js";
-import { CodecError } from "../codec/codec-error.js";
-import { MessageType, messageName } from "../codec/codes.js";
-import { decodeEnvelope, type Envelope } from "../codec/envelope.js";
-import { parseAddress } from "./address.js";
-import type { TransportContext } from "./context.js";
-import { Dial } from "./dial.js";
-import { admitLegacy, dialHandshake, type LaneName, type Session } from "./handshake.js";
-import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.js";
-import { encodeForLink, isSmallEnough, Link } from "./link.js";
-import { isTlsFailure } from "./tls-failure.js";
+} from "../../replication/ports/index.ts";
+import type { Cancel } from "../../runtime/index.ts";
+import { CodecError } from "../codec/codec-error.ts";
+import { MessageType, messageName } from "../codec/codes.ts";
+import { decodeEnvelope, type Envelope } from "../codec/envelope.ts";
+import { parseAddress } from "./address.ts";
+import type { TransportContext } from "./context.ts";
+import { Dial } from "./dial.ts";
+import { admitLegacy, dialHandshake, type LaneName, type Session } from "./handshake.ts";
+import { HISTORY_REFUSED, HistoryExchange } from "./history-exchange.ts";
+import { encodeForLink, isSmallEnough, Link } from "./link.ts";
+import { isTlsFailure } from "./tls-failure.ts";
 
 interface PendingCall {
   readonly id: number;

@@ -1,17 +1,17 @@
 import { describe, expect, it } from "vitest";
-import { parseNodeId } from "../../base/index.js";
+import { parseNodeId } from "../../base/index.ts";
 import {
   type Network,
   noMetrics,
   type Stream,
   type StreamHandlers,
   silentLogger,
-} from "../../runtime/index.js";
-import { decodeEnvelope } from "../codec/envelope.js";
-import { FrameParser, writeFrameHeader } from "../frame/frame-parser.js";
-import { TransportContext } from "./context.js";
-import { bodyOf, encodeForLink, Link, type RecordCiphers } from "./link.js";
-import { RecordCipher, TAG_BYTES } from "./record-cipher.js";
+} from "../../runtime/index.ts";
+import { decodeEnvelope } from "../codec/envelope.ts";
+import { FrameParser, writeFrameHeader } from "../frame/frame-parser.ts";
+import { TransportContext } from "./context.ts";
+import { bodyOf, encodeForLink, Link, type RecordCiphers } from "./link.ts";
+import { RecordCipher, TAG_BYTES } from "./record-cipher.ts";
 
 /**
  * A fake stream that records writes, can signal backpressure, and delivers what the test pushes.

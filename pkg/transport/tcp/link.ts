@@ -1,15 +1,15 @@
-import type { Cancel, Stream } from "../../runtime/index.js";
-import { type Envelope, encodeFrame } from "../codec/envelope.js";
+import type { Cancel, Stream } from "../../runtime/index.ts";
+import { type Envelope, encodeFrame } from "../codec/envelope.ts";
 import {
   FRAME_BYTES_MAX,
   FRAME_HEADER_BYTES,
   FrameError,
   FrameParser,
   writeFrameHeader,
-} from "../frame/frame-parser.js";
-import type { RejectReason, TransportContext } from "./context.js";
-import { type RecordCipher, TAG_BYTES } from "./record-cipher.js";
-import { isTlsFailure } from "./tls-failure.js";
+} from "../frame/frame-parser.ts";
+import type { RejectReason, TransportContext } from "./context.ts";
+import { type RecordCipher, TAG_BYTES } from "./record-cipher.ts";
+import { isTlsFailure } from "./tls-failure.ts";
 
 /** Small frames are coalesced up to this size, and larger ones are written in chunks of it. */
 const CHUNK_BYTES_MAX = 128 * 1024;

@@ -1,5 +1,5 @@
-import type { NodeId } from "../../base/index.js";
-import type { FormatInfo, PeerGate } from "../../replication/ports/index.js";
+import type { NodeId } from "../../base/index.ts";
+import type { FormatInfo, PeerGate } from "../../replication/ports/index.ts";
 import type {
   Address,
   Clock,
@@ -9,7 +9,7 @@ import type {
   Random,
   Timers,
   TlsOptions,
-} from "../../runtime/index.js";
+} from "../../runtime/index.ts";
 
 export interface TransportLimits {
   /** Timeout for connecting, and separately for the handshake. */

@@ -1,9 +1,9 @@
 /** TR-62: a port without a secret or TLS admits only the node's own system user and root. */
 
-import { TransportError } from "../../replication/ports/index.js";
-import { delay, type PeerUser } from "../../runtime/index.js";
-import type { TransportContext } from "./context.js";
-import type { Link } from "./link.js";
+import { TransportError } from "../../replication/ports/index.ts";
+import { delay, type PeerUser } from "../../runtime/index.ts";
+import type { TransportContext } from "./context.ts";
+import type { Link } from "./link.ts";
 
 const REMEDY = "set NORNICDB_CLUSTER_SECRET on all nodes";
 const ACCEPT_POLL_MS = 50;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { derive, RecordCipher, sameBytes, TAG_BYTES, transcriptOf } from "./record-cipher.js";
+import { derive, RecordCipher, sameBytes, TAG_BYTES, transcriptOf } from "./record-cipher.ts";
 
 const key = Buffer.alloc(32, 3);
 

@@ -1,5 +1,5 @@
 import { isDeepStrictEqual } from "node:util";
-import { closeAllInOrder, type NodeId } from "../../base/index.js";
+import { closeAllInOrder, type NodeId } from "../../base/index.ts";
 import {
   type CallOptions,
   type KindConflict,
@@ -9,15 +9,15 @@ import {
   type RequestHandler,
   type Transport,
   TransportError,
-} from "../../replication/ports/index.js";
-import type { TlsOptions } from "../../runtime/index.js";
-import { Acceptor } from "./acceptor.js";
-import { parseAddress } from "./address.js";
-import { secretsOf, TransportContext } from "./context.js";
-import { LANES, type LaneName } from "./handshake.js";
-import { HandshakeRehearsals } from "./handshake-rehearsals.js";
-import { Lane } from "./lane.js";
-import type { PeerCredentials, TransportOptions } from "./options.js";
+} from "../../replication/ports/index.ts";
+import type { TlsOptions } from "../../runtime/index.ts";
+import { Acceptor } from "./acceptor.ts";
+import { parseAddress } from "./address.ts";
+import { secretsOf, TransportContext } from "./context.ts";
+import { LANES, type LaneName } from "./handshake.ts";
+import { HandshakeRehearsals } from "./handshake-rehearsals.ts";
+import { Lane } from "./lane.ts";
+import type { PeerCredentials, TransportOptions } from "./options.ts";
 
 const SECRET_BYTES_MIN = 16;
 

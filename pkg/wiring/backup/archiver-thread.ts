@@ -1,11 +1,11 @@
 import { MessageChannel, type MessagePort, type Worker } from "node:worker_threads";
-import type { ArchiveProgress, ArchiveSource, RunningArchiver } from "../../backup/index.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
-import { THREAD_LIMITS } from "../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../runtime/node/threads.js";
-import { type SnapshotCalls, snapshotHandlers } from "../../threads/remote-snapshots.js";
-import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.js";
-import type { ArchiverSetup } from "./start-archiver.js";
+import type { ArchiveProgress, ArchiveSource, RunningArchiver } from "../../backup/index.ts";
+import type { Cancel, Logger, Timers } from "../../runtime/index.ts";
+import { THREAD_LIMITS } from "../../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../../runtime/node/threads.ts";
+import { type SnapshotCalls, snapshotHandlers } from "../../threads/remote-snapshots.ts";
+import { connectCalls, type Remote, serveCalls } from "../../threads/thread-calls.ts";
+import type { ArchiverSetup } from "./start-archiver.ts";
 
 export interface ArchiverWorkerData extends ArchiverSetup {
   /** Serves the `ArchiveSource` and the logger. */

@@ -1,13 +1,13 @@
 import { readFileSync } from "node:fs";
 import { join } from "node:path";
-import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config, Secret } from "../../config/index.js";
-import type { StoredIdentity } from "../../data-dir/identity.js";
-import { FILES } from "../../data-dir/layout.js";
-import { STORED_GRAPH, storedKind } from "../../data-dir/stored-kinds.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { locationWarnings } from "./location-warnings.js";
+import type { ArchiveSchedule, SnapshotOrigin, StoreLocation } from "../../backup/index.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config, Secret } from "../../config/index.ts";
+import type { StoredIdentity } from "../../data-dir/identity.ts";
+import { FILES } from "../../data-dir/layout.ts";
+import { STORED_GRAPH, storedKind } from "../../data-dir/stored-kinds.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { locationWarnings } from "./location-warnings.ts";
 
 /** What is needed to read or write a backup. */
 export interface BackupAccess {

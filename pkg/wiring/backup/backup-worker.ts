@@ -1,16 +1,16 @@
 import { parentPort, workerData } from "node:worker_threads";
-import type { ArchiveProgress, ArchiveSource } from "../../backup/index.js";
-import { openStore } from "../../backup/stores/open-store.js";
-import { invariant } from "../../base/index.js";
-import type { Logger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { collectOnRequest } from "../../runtime/node/garbage-collection.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemClock, systemTimers } from "../../runtime/node/time.js";
-import { openRemoteSnapshot } from "../../threads/remote-snapshots.js";
-import { connectCalls, serveCalls } from "../../threads/thread-calls.js";
-import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.js";
-import { startArchiver } from "./start-archiver.js";
+import type { ArchiveProgress, ArchiveSource } from "../../backup/index.ts";
+import { openStore } from "../../backup/stores/open-store.ts";
+import { invariant } from "../../base/index.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { collectOnRequest } from "../../runtime/node/garbage-collection.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { openRemoteSnapshot } from "../../threads/remote-snapshots.ts";
+import { connectCalls, serveCalls } from "../../threads/thread-calls.ts";
+import type { ArchiverCalls, ArchiverWorkerData, SourceCalls } from "./archiver-thread.ts";
+import { startArchiver } from "./start-archiver.ts";
 
 collectOnRequest();
 

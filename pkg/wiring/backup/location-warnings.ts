@@ -1,7 +1,7 @@
 import { existsSync, realpathSync } from "node:fs";
 import { basename, dirname, join, resolve, sep } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { Config } from "../../config/index.js";
+import type { Config } from "../../config/index.ts";
 
 /** Resolves the symbolic links in the part of the path that exists. */
 function realPathOf(path: string): string {

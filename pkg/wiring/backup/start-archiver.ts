@@ -1,11 +1,11 @@
-import { Archiver } from "../../backup/archive/archiver.js";
-import type { ArchiveSource, ObjectStore, RestoredFrom } from "../../backup/index.js";
-import { ClaimFile } from "../../backup/ownership/claim-file.js";
-import { Repository } from "../../backup/repository.js";
-import { rereadSecret } from "../../backup/stores/reread-secret.js";
-import type { Logger } from "../../runtime/index.js";
-import type { NodeSystem } from "../node-system.js";
-import { type BackupSetup, checkKey } from "./backup-setup.js";
+import { Archiver } from "../../backup/archive/archiver.ts";
+import type { ArchiveSource, ObjectStore, RestoredFrom } from "../../backup/index.ts";
+import { ClaimFile } from "../../backup/ownership/claim-file.ts";
+import { Repository } from "../../backup/repository.ts";
+import { rereadSecret } from "../../backup/stores/reread-secret.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { type BackupSetup, checkKey } from "./backup-setup.ts";
 
 /** Plain data that can be sent to a worker thread. */
 export interface ArchiverSetup {

@@ -1,24 +1,24 @@
 /** The checks of the backup at every start. Unlike an empty node's, they do not wait for it. */
 
-import { EncryptionRecord } from "../../backup/archive/encryption-record.js";
-import type { Catalog } from "../../backup/catalog.js";
-import { isEncrypted, KEY_REMEDY } from "../../backup/encryption.js";
-import { BackupError } from "../../backup/errors.js";
-import type { RestoredFrom } from "../../backup/index.js";
-import { BACKUP_LIMITS } from "../../backup/limits.js";
-import { readManifest, recentCatalog } from "../../backup/manifest.js";
-import { isOutdated, type LagTest } from "../../backup/ownership/outdated.js";
-import { isRequested } from "../../backup/ownership/replacement.js";
-import { Repository } from "../../backup/repository.js";
-import { openStore } from "../../backup/stores/open-store.js";
-import { beginsHistory } from "../../base/index.js";
-import { sh } from "../../base/shell.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { NodeHistory } from "../../replication/history/index.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
-import type { NodeSetup } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
-import type { BackupSetup } from "./backup-setup.js";
+import { EncryptionRecord } from "../../backup/archive/encryption-record.ts";
+import type { Catalog } from "../../backup/catalog.ts";
+import { isEncrypted, KEY_REMEDY } from "../../backup/encryption.ts";
+import { BackupError } from "../../backup/errors.ts";
+import type { RestoredFrom } from "../../backup/index.ts";
+import { BACKUP_LIMITS } from "../../backup/limits.ts";
+import { readManifest, recentCatalog } from "../../backup/manifest.ts";
+import { isOutdated, type LagTest } from "../../backup/ownership/outdated.ts";
+import { isRequested } from "../../backup/ownership/replacement.ts";
+import { Repository } from "../../backup/repository.ts";
+import { openStore } from "../../backup/stores/open-store.ts";
+import { beginsHistory } from "../../base/index.ts";
+import { sh } from "../../base/shell.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { NodeHistory } from "../../replication/history/index.ts";
+import type { LogStore, StateMachine } from "../../replication/ports/index.ts";
+import type { NodeSetup } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
+import type { BackupSetup } from "./backup-setup.ts";
 
 interface StartCheckDeps {
   readonly setup: NodeSetup;

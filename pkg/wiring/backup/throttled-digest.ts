@@ -1,5 +1,5 @@
-import type { Digest, StateMachine } from "../../replication/ports/index.js";
-import type { Clock, Timers } from "../../runtime/index.js";
+import type { Digest, StateMachine } from "../../replication/ports/index.ts";
+import type { Clock, Timers } from "../../runtime/index.ts";
 
 /** Digests for the backup take at most 1 % of the time. */
 const PAUSE_FACTOR = 100;

@@ -1,17 +1,17 @@
-import type { History, PointObject, Segment } from "../../backup/catalog.js";
-import { BackupError } from "../../backup/errors.js";
+import type { History, PointObject, Segment } from "../../backup/catalog.ts";
+import { BackupError } from "../../backup/errors.ts";
 import {
   type RecoveryPlan,
   readRange,
   readSegments,
   requireSegments,
-} from "../../backup/recovery/plan.js";
-import { chooseHistory } from "../../backup/recovery/target.js";
-import type { Repository } from "../../backup/repository.js";
-import { historyUpTo } from "../../replication/history/index.js";
-import type { Entry } from "../../replication/ports/index.js";
-import { BACKUP, type Copies, type Copy, committedCopy, type UnknownCopy } from "./copy.js";
-import { type Chain, endOf } from "./select-chain.js";
+} from "../../backup/recovery/plan.ts";
+import { chooseHistory } from "../../backup/recovery/target.ts";
+import type { Repository } from "../../backup/repository.ts";
+import { historyUpTo } from "../../replication/history/index.ts";
+import type { Entry } from "../../replication/ports/index.ts";
+import { BACKUP, type Copies, type Copy, committedCopy, type UnknownCopy } from "./copy.ts";
+import { type Chain, endOf } from "./select-chain.ts";
 
 export function unreadableBackup(reason: string, remedy: string | undefined): UnknownCopy {
   return {

@@ -1,5 +1,5 @@
-import type { SegmentContent } from "../../backup/repository.js";
-import type { History } from "../../replication/history/index.js";
+import type { SegmentContent } from "../../backup/repository.ts";
+import type { History } from "../../replication/history/index.ts";
 
 /** The `holder` of the copies in the continuous backup. */
 export const BACKUP = "backup";

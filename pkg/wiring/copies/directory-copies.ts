@@ -1,19 +1,19 @@
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { walDirectory } from "../../data-dir/layout.js";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { walDirectory } from "../../data-dir/layout.ts";
 import {
   type HistoryLocation,
   NO_HISTORY_FILE,
   readHistoryFile,
-} from "../../replication/history/history-file.js";
-import { compareHistories, type History } from "../../replication/history/index.js";
+} from "../../replication/history/history-file.ts";
+import { compareHistories, type History } from "../../replication/history/index.ts";
 import {
   historyOfLog,
   type KnownHistories,
   lastWriteOf,
-} from "../../replication/history/log-history.js";
-import { type LogFragments, readFragments } from "../../wal/read-fragments.js";
-import { type Copies, type Copy, committedCopy, type UnknownCopy } from "./copy.js";
-import { logSegments } from "./log-segments.js";
+} from "../../replication/history/log-history.ts";
+import { type LogFragments, readFragments } from "../../wal/read-fragments.ts";
+import { type Copies, type Copy, committedCopy, type UnknownCopy } from "./copy.ts";
+import { logSegments } from "./log-segments.ts";
 
 /** The result of checking a store. A missing store is valid, at position 0. */
 export type StoreCheck =

@@ -1,17 +1,17 @@
-import { type Position, toLogIndex, toTerm } from "../../base/index.js";
-import type { Config } from "../../config/index.js";
-import { callAdminCommand } from "../../replication/admin/admin-rpc.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { compareHistories, type History } from "../../replication/history/index.js";
-import type { StoppedMember } from "../../replication/raft/force-recovery.js";
-import { decodeEntries, entriesRequest } from "../../replication/raft/log-copy.js";
-import type { Seed } from "../../replication/raft/membership/survey.js";
-import { toPort } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
-import { createCommandTransport } from "../skip/with-members.js";
-import { surveyMembers } from "../survey-members.js";
-import type { Copy } from "./copy.js";
-import { type PeerCopies, peerCopies } from "./peer-copies.js";
+import { type Position, toLogIndex, toTerm } from "../../base/index.ts";
+import type { Config } from "../../config/index.ts";
+import { callAdminCommand } from "../../replication/admin/admin-rpc.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { compareHistories, type History } from "../../replication/history/index.ts";
+import type { StoppedMember } from "../../replication/raft/force-recovery.ts";
+import { decodeEntries, entriesRequest } from "../../replication/raft/log-copy.ts";
+import type { Seed } from "../../replication/raft/membership/survey.ts";
+import { toPort } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { createCommandTransport } from "../skip/with-members.ts";
+import { surveyMembers } from "../survey-members.ts";
+import type { Copy } from "./copy.ts";
+import { type PeerCopies, peerCopies } from "./peer-copies.ts";
 
 const PAGE_TIMEOUT_MS = 60_000;
 

@@ -1,8 +1,8 @@
-import { toLogIndex } from "../../base/index.js";
-import { EMPTY_HISTORY, type History, historyUpTo } from "../../replication/history/index.js";
-import { lastWriteOf } from "../../replication/history/log-history.js";
-import type { LogView } from "../../wal/index.js";
-import type { Copies } from "./copy.js";
+import { toLogIndex } from "../../base/index.ts";
+import { EMPTY_HISTORY, type History, historyUpTo } from "../../replication/history/index.ts";
+import { lastWriteOf } from "../../replication/history/log-history.ts";
+import type { LogView } from "../../wal/index.ts";
+import type { Copies } from "./copy.ts";
 
 /**
  * Returns the backup's history for a log that has lost its own, or else the empty history. Every

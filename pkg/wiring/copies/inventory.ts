@@ -1,11 +1,11 @@
-import type { Member } from "../../replication/raft/core/membership.js";
-import type { Mode } from "../../replication/replicator.js";
-import type { BackupCopies } from "./backup-copies.js";
-import { BACKUP, type Copies, mergeCopies, type UnknownCopy } from "./copy.js";
-import type { DirectoryCopies } from "./directory-copies.js";
-import type { PeerCopies } from "./peer-copies.js";
-import type { PendingRecovery } from "./pending-recovery.js";
-import { endOf, type Selection, selectChain } from "./select-chain.js";
+import type { Member } from "../../replication/raft/core/membership.ts";
+import type { Mode } from "../../replication/replicator.ts";
+import type { BackupCopies } from "./backup-copies.ts";
+import { BACKUP, type Copies, mergeCopies, type UnknownCopy } from "./copy.ts";
+import type { DirectoryCopies } from "./directory-copies.ts";
+import type { PeerCopies } from "./peer-copies.ts";
+import type { PendingRecovery } from "./pending-recovery.ts";
+import { endOf, type Selection, selectChain } from "./select-chain.ts";
 
 /** Every copy of a database that one stopped node can find. */
 export interface Inventory {

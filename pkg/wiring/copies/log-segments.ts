@@ -1,10 +1,10 @@
-import type { SegmentContent } from "../../backup/repository.js";
-import { decodeAbort, toAborted } from "../../replication/abort/abort-entry.js";
-import type { HistoryLocation } from "../../replication/history/history-file.js";
-import { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
-import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
-import { SkipList } from "../../replication/skip/skip-list.js";
-import type { LogView } from "../../wal/index.js";
+import type { SegmentContent } from "../../backup/repository.ts";
+import { decodeAbort, toAborted } from "../../replication/abort/abort-entry.ts";
+import type { HistoryLocation } from "../../replication/history/history-file.ts";
+import { OutcomeFiles } from "../../replication/outcomes/outcome-files.ts";
+import { outcomeKey } from "../../replication/outcomes/outcome-log.ts";
+import { SkipList } from "../../replication/skip/skip-list.ts";
+import type { LogView } from "../../wal/index.ts";
 
 /**
  * Reads a stopped node's entries as its archiver would have uploaded them: skipped and aborted

@@ -1,17 +1,17 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import type { ObjectStore } from "../../backup/object-store.js";
-import { Repository } from "../../backup/repository.js";
-import { openStore, type StoreLocation } from "../../backup/stores/open-store.js";
-import { VolumeGuard } from "../../backup/stores/volume-guard.js";
-import type { Config } from "../../config/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { systemRandom } from "../../runtime/node/random.js";
-import { systemTimers } from "../../runtime/node/time.js";
-import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
-import { BackupCopies, unreadableBackup } from "./backup-copies.js";
-import type { Copies } from "./copy.js";
+import type { ObjectStore } from "../../backup/object-store.ts";
+import { Repository } from "../../backup/repository.ts";
+import { openStore, type StoreLocation } from "../../backup/stores/open-store.ts";
+import { VolumeGuard } from "../../backup/stores/volume-guard.ts";
+import type { Config } from "../../config/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { systemRandom } from "../../runtime/node/random.ts";
+import { systemTimers } from "../../runtime/node/time.ts";
+import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.ts";
+import { BackupCopies, unreadableBackup } from "./backup-copies.ts";
+import type { Copies } from "./copy.ts";
 
 /** Lists the configured backup, which stays open while `use` runs. */
 export async function withBackupCopies<T>(

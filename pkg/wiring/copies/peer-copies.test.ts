@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import type { History } from "../../replication/history/index.js";
-import type { MemberReport } from "../survey-members.js";
-import { committedCopy } from "./copy.js";
-import { peerCopies } from "./peer-copies.js";
-import { selectChain } from "./select-chain.js";
+import type { History } from "../../replication/history/index.ts";
+import type { MemberReport } from "../survey-members.ts";
+import { committedCopy } from "./copy.ts";
+import { peerCopies } from "./peer-copies.ts";
+import { selectChain } from "./select-chain.ts";
 
 const history: History = {
   origin: { id: "database", first: 1, isFinal: true },

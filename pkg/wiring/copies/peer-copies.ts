@@ -1,6 +1,6 @@
-import { historyUpTo } from "../../replication/history/index.js";
-import type { MemberReport } from "../survey-members.js";
-import { type Copies, type Copy, committedCopy } from "./copy.js";
+import { historyUpTo } from "../../replication/history/index.ts";
+import type { MemberReport } from "../survey-members.ts";
+import { type Copies, type Copy, committedCopy } from "./copy.ts";
 
 export interface PeerCopies extends Copies {
   readonly id: string;

@@ -3,11 +3,11 @@
  * nothing of the recovery, and follow any leader that they reach. Pure.
  */
 
-import type { HistoryFile } from "../../replication/history/history-file.js";
-import { type History, writesBeyond } from "../../replication/history/index.js";
-import type { Copy } from "./copy.js";
-import type { PeerCopies } from "./peer-copies.js";
-import { beforePendingRecovery, reconcile } from "./reconcile.js";
+import type { HistoryFile } from "../../replication/history/history-file.ts";
+import { type History, writesBeyond } from "../../replication/history/index.ts";
+import type { Copy } from "./copy.ts";
+import type { PeerCopies } from "./peer-copies.ts";
+import { beforePendingRecovery, reconcile } from "./reconcile.ts";
 
 export interface PendingRecovery {
   readonly lost: readonly string[];

@@ -1,14 +1,14 @@
 /** Narrows each copy by what the other copies show about it. Pure. */
 
-import { beginsHistory, toLogIndex, toTerm } from "../../base/index.js";
+import { beginsHistory, toLogIndex, toTerm } from "../../base/index.ts";
 import {
   compareHistories,
   HISTORY_RULES,
   type History,
   historyUpTo,
   timelineAt,
-} from "../../replication/history/index.js";
-import type { Copy } from "./copy.js";
+} from "../../replication/history/index.ts";
+import type { Copy } from "./copy.ts";
 
 const lastTermOf = ({ history }: Copy): number => history.timelines.at(-1)?.term ?? 0;
 

@@ -10,9 +10,9 @@ import {
   historyUpTo,
   isDivergent,
   writesBeyond,
-} from "../../replication/history/index.js";
-import type { Copy } from "./copy.js";
-import { copyUpTo, reconcile } from "./reconcile.js";
+} from "../../replication/history/index.ts";
+import type { Copy } from "./copy.ts";
+import { copyUpTo, reconcile } from "./reconcile.ts";
 
 /** Each copy continues at the end of the previous one. */
 export type Chain = readonly Copy[];

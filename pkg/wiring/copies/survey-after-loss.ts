@@ -1,8 +1,8 @@
-import type { Seed } from "../../replication/raft/membership/survey.js";
-import { delay } from "../../runtime/index.js";
-import type { NodeSystem } from "../node-system.js";
-import { type Surveyor, surveyAs } from "../survey-members.js";
-import { type PeerCopies, peerCopies } from "./peer-copies.js";
+import type { Seed } from "../../replication/raft/membership/survey.ts";
+import { delay } from "../../runtime/index.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { type Surveyor, surveyAs } from "../survey-members.ts";
+import { type PeerCopies, peerCopies } from "./peer-copies.ts";
 
 const ROUND_MS = 250;
 /** A follower forgets a silent leader within two election timeouts. */

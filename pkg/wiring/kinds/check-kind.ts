@@ -1,16 +1,16 @@
-import { isActiveActive, withPrimaryRegion } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
-import { databaseFile, snapshotDirectory, walDirectory } from "../../data-dir/layout.js";
-import { storedKind } from "../../data-dir/stored-kinds.js";
-import { REGION_COMMAND } from "../../replication/command.js";
-import { decodeEnvelope } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { FileSystem } from "../../runtime/index.js";
-import { JSON_COMMAND } from "../../state-machine/machine-state.js";
-import { SNAPSHOT_NAME } from "../../state-machine/snapshot-store.js";
-import { readLog } from "../../wal/read-log.js";
-import type { StateKind } from "./state-kind.js";
+import { isActiveActive, withPrimaryRegion } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.ts";
+import { databaseFile, snapshotDirectory, walDirectory } from "../../data-dir/layout.ts";
+import { storedKind } from "../../data-dir/stored-kinds.ts";
+import { REGION_COMMAND } from "../../replication/command.ts";
+import { decodeEnvelope } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import { JSON_COMMAND } from "../../state-machine/machine-state.ts";
+import { SNAPSHOT_NAME } from "../../state-machine/snapshot-store.ts";
+import { readLog } from "../../wal/read-log.ts";
+import type { StateKind } from "./state-kind.ts";
 
 const COMMANDS_SAMPLED = 100;
 

@@ -1,12 +1,12 @@
-import { decodeEnvelope, type Envelope } from "../../replication/command-envelope.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { GateHost, WriteGate } from "../../replication/index.js";
-import type { WriterGateDeps } from "../../replication/mode/write-gate.js";
-import type { EncodeRegionOperation } from "../../replication/multi-region/operations.js";
-import type { CommandToSql } from "../../replication/ports/command-sql.js";
-import type { VersionGuards } from "../../replication/ports/version-guards.js";
-import type { KeysOf } from "../../replication/raft/requests/blocked-keys.js";
-import type { Clock } from "../../runtime/index.js";
+import { decodeEnvelope, type Envelope } from "../../replication/command-envelope.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { GateHost, WriteGate } from "../../replication/index.ts";
+import type { WriterGateDeps } from "../../replication/mode/write-gate.ts";
+import type { EncodeRegionOperation } from "../../replication/multi-region/operations.ts";
+import type { CommandToSql } from "../../replication/ports/command-sql.ts";
+import type { VersionGuards } from "../../replication/ports/version-guards.ts";
+import type { KeysOf } from "../../replication/raft/requests/blocked-keys.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 /** What replication knows about the commands of a kind of state. Without rules they are opaque. */
 export interface CommandRules {

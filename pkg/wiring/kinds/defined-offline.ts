@@ -2,19 +2,19 @@
 
 import { renameSync, statSync } from "node:fs";
 import { join } from "node:path";
-import { commandOf } from "../../backup/entry-codec.js";
-import { NO_POSITION, type Position } from "../../base/index.js";
-import { snapshotDirectory, walDirectory } from "../../data-dir/layout.js";
-import { findFiles } from "../../data-dir/node-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { fileCheck } from "../../replication/ports/content.js";
-import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.js";
-import { readChunks } from "../../runtime/files.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { decodeImage, toStream } from "../../state-machine/snapshot-codec.js";
-import { corruptPath, SNAPSHOT_NAME } from "../../state-machine/snapshot-store.js";
-import { firstIndexOf, readLog } from "../../wal/index.js";
-import type { OfflineAccess, StoppedNode } from "./state-kind.js";
+import { commandOf } from "../../backup/entry-codec.ts";
+import { NO_POSITION, type Position } from "../../base/index.ts";
+import { snapshotDirectory, walDirectory } from "../../data-dir/layout.ts";
+import { findFiles } from "../../data-dir/node-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { fileCheck } from "../../replication/ports/content.ts";
+import { type SnapshotReader, StateMachineError } from "../../replication/ports/index.ts";
+import { readChunks } from "../../runtime/files.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { decodeImage, toStream } from "../../state-machine/snapshot-codec.ts";
+import { corruptPath, SNAPSHOT_NAME } from "../../state-machine/snapshot-store.ts";
+import { firstIndexOf, readLog } from "../../wal/index.ts";
+import type { OfflineAccess, StoppedNode } from "./state-kind.ts";
 
 type SnapshotFile = { readonly path: string } & (
   | { readonly position: Position; readonly problem?: undefined }

@@ -1,5 +1,5 @@
-import { STORED_DEFINED } from "../../data-dir/stored-kinds.js";
-import { NO_CONFLICT_RESOLUTION, NO_PRECONDITIONS, type StateKind } from "./state-kind.js";
+import { STORED_DEFINED } from "../../data-dir/stored-kinds.ts";
+import { NO_CONFLICT_RESOLUTION, NO_PRECONDITIONS, type StateKind } from "./state-kind.ts";
 
 /** The state of `defineStateMachine`: an object in memory, saved in snapshot files. */
 export const DEFINED_KIND: StateKind = {
@@ -12,5 +12,5 @@ export const DEFINED_KIND: StateKind = {
   runsUserCode: true,
   canBePreloaded: false,
   hasIncrementalDigest: false,
-  offline: () => import("./defined-offline.js"),
+  offline: () => import("./defined-offline.ts"),
 };

@@ -1,18 +1,18 @@
-import type { Awaitable } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { isPlainName } from "../../data-dir/identity.js";
-import { isNodeFile, ROOTS } from "../../data-dir/node-files.js";
-import { BUILT_IN_KINDS, STORED_OWN, storedKind } from "../../data-dir/stored-kinds.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { StateMachineError } from "../../replication/ports/index.js";
-import type { StateKindDescriptor } from "../../replication/ports/state-kind.js";
+import type { Awaitable } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { isPlainName } from "../../data-dir/identity.ts";
+import { isNodeFile, ROOTS } from "../../data-dir/node-files.ts";
+import { BUILT_IN_KINDS, STORED_OWN, storedKind } from "../../data-dir/stored-kinds.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { StateMachineError } from "../../replication/ports/index.ts";
+import type { StateKindDescriptor } from "../../replication/ports/state-kind.ts";
 import {
   NO_CONFLICT_RESOLUTION,
   NO_PRECONDITIONS,
   NO_SNAPSHOT_FILES,
   type OfflineAccess,
   type StateKind,
-} from "./state-kind.js";
+} from "./state-kind.ts";
 
 const isFreeName = (name: unknown): boolean =>
   isPlainName(name) && !BUILT_IN_KINDS.some((kind) => [kind.name, kind.regionName].includes(name));

@@ -1,7 +1,7 @@
-import { sqliteFile } from "../../data-dir/layout.js";
-import { STORED_SQLITE } from "../../data-dir/stored-kinds.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { NO_CONFLICT_RESOLUTION, NO_SNAPSHOT_FILES, type StateKind } from "./state-kind.js";
+import { sqliteFile } from "../../data-dir/layout.ts";
+import { STORED_SQLITE } from "../../data-dir/stored-kinds.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import { NO_CONFLICT_RESOLUTION, NO_SNAPSHOT_FILES, type StateKind } from "./state-kind.ts";
 
 /** The SQLite file of `openSqlite`. */
 export const SQLITE_KIND: StateKind = {
@@ -19,10 +19,10 @@ export const SQLITE_KIND: StateKind = {
   servesHrana: true,
   commandRules: {
     url: () => threadProgram("sqlite-command-rules", import.meta.url),
-    load: () => import("../../sqlite/replica/sqlite-command-rules.js"),
+    load: () => import("../../sqlite/replica/sqlite-command-rules.ts"),
   },
   async offline() {
-    const { stoppedReplica } = await import("../../sqlite/replica/stopped-replica.js");
+    const { stoppedReplica } = await import("../../sqlite/replica/stopped-replica.ts");
     return {
       withState: (node, use) => use({ ...stoppedReplica(sqliteFile(node)), unit: "tables" }),
     };

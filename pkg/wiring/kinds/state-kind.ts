@@ -1,12 +1,12 @@
-import type { OpenAdminService } from "../../admin/open-admin-service.js";
-import type { Config } from "../../config/index.js";
-import type { DataDirectories } from "../../data-dir/layout.js";
-import type { StoredKind } from "../../data-dir/stored-kinds.js";
-import type { MultiRegionDeps } from "../../replication/client/multi-region-replicator.js";
-import type { LevelProtection } from "../../replication/history/health.js";
-import type { ContentCheck, StateMachine } from "../../replication/ports/index.js";
-import type { OfflineState } from "../../replication/ports/state-kind.js";
-import type { RulesModule } from "./command-rules.js";
+import type { OpenAdminService } from "../../admin/open-admin-service.ts";
+import type { Config } from "../../config/index.ts";
+import type { DataDirectories } from "../../data-dir/layout.ts";
+import type { StoredKind } from "../../data-dir/stored-kinds.ts";
+import type { MultiRegionDeps } from "../../replication/client/multi-region-replicator.ts";
+import type { LevelProtection } from "../../replication/history/health.ts";
+import type { ContentCheck, StateMachine } from "../../replication/ports/index.ts";
+import type { OfflineState } from "../../replication/ports/state-kind.ts";
+import type { RulesModule } from "./command-rules.ts";
 
 /** The features that a kind of state may lack. `multi_region` stands for active-active regions. */
 export type Capability =

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { loadConfig } from "../../config/index.js";
-import { arbiterSettings } from "./arbiter-settings.js";
+import { loadConfig } from "../../config/index.ts";
+import { arbiterSettings } from "./arbiter-settings.ts";
 
 const PAIR = {
   NORNICDB_CLUSTER_MODE: "ha_standby",

@@ -1,7 +1,7 @@
-import { formatHostPort } from "../../config/address.js";
-import type { Config } from "../../config/index.js";
-import type { ArbiterSettings } from "../../replication/arbiter/index.js";
-import { toPort } from "./node-setup.js";
+import { formatHostPort } from "../../config/address.ts";
+import type { Config } from "../../config/index.ts";
+import type { ArbiterSettings } from "../../replication/arbiter/index.ts";
+import { toPort } from "./node-setup.ts";
 
 /**
  * Builds a primary's or standby's settings for the arbiter. The result is plain data that can be

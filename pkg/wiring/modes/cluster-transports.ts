@@ -1,13 +1,13 @@
-import type { AbortMember } from "../../replication/abort/abort-member.js";
-import type { PeerCredentials } from "../../replication/index.js";
-import type { SkipMember } from "../../replication/skip/skip-member.js";
-import type { TlsOptions } from "../../runtime/index.js";
+import type { AbortMember } from "../../replication/abort/abort-member.ts";
+import type { PeerCredentials } from "../../replication/index.ts";
+import type { SkipMember } from "../../replication/skip/skip-member.ts";
+import type { TlsOptions } from "../../runtime/index.ts";
 import {
   type ClusterTransport,
   createTransport,
   type TransportOptions,
-} from "../../transport/index.js";
-import { type CertificateUse, checkRenewal } from "../settings/check-renewal.js";
+} from "../../transport/index.ts";
+import { type CertificateUse, checkRenewal } from "../settings/check-renewal.ts";
 
 /**
  * Tracks a node's transports, so that a reload gives all of them the same secrets and certificates.

@@ -1,15 +1,15 @@
-import { ReplicationError } from "../../replication/errors.js";
-import { NO_HISTORY_FILE, readHistoryFile } from "../../replication/history/history-file.js";
-import { historyOfLog, lastWriteOf } from "../../replication/history/log-history.js";
-import type { LogStore } from "../../replication/ports/index.js";
-import { allMembers } from "../../replication/raft/core/membership.js";
-import { newestInLog } from "../../replication/raft/force-recovery.js";
-import { delay } from "../../runtime/index.js";
-import type { Copy } from "../copies/copy.js";
-import { causesOf, findObstacles, pendingRecoveryOf } from "../copies/pending-recovery.js";
-import { surveyAfterLoss } from "../copies/survey-after-loss.js";
-import type { RaftSetup } from "./node-setup.js";
-import type { OpenModeDeps } from "./peer-mode-deps.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import { NO_HISTORY_FILE, readHistoryFile } from "../../replication/history/history-file.ts";
+import { historyOfLog, lastWriteOf } from "../../replication/history/log-history.ts";
+import type { LogStore } from "../../replication/ports/index.ts";
+import { allMembers } from "../../replication/raft/core/membership.ts";
+import { newestInLog } from "../../replication/raft/force-recovery.ts";
+import { delay } from "../../runtime/index.ts";
+import type { Copy } from "../copies/copy.ts";
+import { causesOf, findObstacles, pendingRecoveryOf } from "../copies/pending-recovery.ts";
+import { surveyAfterLoss } from "../copies/survey-after-loss.ts";
+import type { RaftSetup } from "./node-setup.ts";
+import type { OpenModeDeps } from "./peer-mode-deps.ts";
 
 /** Survivors that start together with the recovered node have this long to respond. */
 const SURVIVOR_WAIT_MS = 30_000;

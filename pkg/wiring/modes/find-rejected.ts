@@ -2,9 +2,9 @@ import {
   isAccepted,
   type OutcomeFiles,
   UNKNOWN_OUTCOME,
-} from "../../replication/outcomes/outcome-files.js";
-import { outcomeKey } from "../../replication/outcomes/outcome-log.js";
-import type { Entry } from "../../replication/ports/index.js";
+} from "../../replication/outcomes/outcome-files.ts";
+import { outcomeKey } from "../../replication/outcomes/outcome-log.ts";
+import type { Entry } from "../../replication/ports/index.ts";
 
 /**
  * For each entry, whether this node is known to have rejected, aborted or skipped its command.

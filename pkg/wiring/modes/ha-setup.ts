@@ -1,11 +1,11 @@
-import { type NodeId, parseNodeId } from "../../base/index.js";
-import { formatHostPort } from "../../config/address.js";
-import type { Config } from "../../config/index.js";
-import type { StoredIdentity } from "../../data-dir/identity.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { HaSettings } from "../../replication/ha-standby/index.js";
-import { arbiterSettings } from "./arbiter-settings.js";
-import { commonSetup, type NodeSetup, toPeer, toPort } from "./node-setup.js";
+import { type NodeId, parseNodeId } from "../../base/index.ts";
+import { formatHostPort } from "../../config/address.ts";
+import type { Config } from "../../config/index.ts";
+import type { StoredIdentity } from "../../data-dir/identity.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { HaSettings } from "../../replication/ha-standby/index.ts";
+import { arbiterSettings } from "./arbiter-settings.ts";
+import { commonSetup, type NodeSetup, toPeer, toPort } from "./node-setup.ts";
 
 /** @throws ReplicationError `INVALID` for unreadable files or invalid node names */
 export function toHaSetup(config: Config, identity: StoredIdentity): NodeSetup {

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.js";
-import type { LogIndex, NodeId, Term } from "../../base/index.js";
-import { encodeMembership, MembersFile, type Membership } from "../../replication/raft/index.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { openSegmentedLog } from "../../wal/index.js";
-import { checkModeChange } from "./mode-change.js";
-import type { ClusterPort, NodeSetup } from "./node-setup.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../test/support/index.ts";
+import type { LogIndex, NodeId, Term } from "../../base/index.ts";
+import { encodeMembership, MembersFile, type Membership } from "../../replication/raft/index.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { openSegmentedLog } from "../../wal/index.ts";
+import { checkModeChange } from "./mode-change.ts";
+import type { ClusterPort, NodeSetup } from "./node-setup.ts";
 
 const id = "n1" as NodeId;
 const members: Membership = {

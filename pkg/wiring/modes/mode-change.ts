@@ -1,14 +1,14 @@
-import type { StoredIdentity } from "../../data-dir/identity.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { endsInLeaderEntry } from "../../replication/history/index.js";
-import { allMembers } from "../../replication/raft/core/membership.js";
-import { newestInLog } from "../../replication/raft/force-recovery.js";
-import { whyOnlyMember } from "../../replication/raft/membership/lone-founder.js";
-import { MembersFile } from "../../replication/raft/membership/members-file.js";
-import type { FileSystem } from "../../runtime/index.js";
-import type { LogView } from "../../wal/index.js";
-import { addressAsName } from "./ha-setup.js";
-import type { NodeSetup, RaftSetup } from "./node-setup.js";
+import type { StoredIdentity } from "../../data-dir/identity.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { endsInLeaderEntry } from "../../replication/history/index.ts";
+import { allMembers } from "../../replication/raft/core/membership.ts";
+import { newestInLog } from "../../replication/raft/force-recovery.ts";
+import { whyOnlyMember } from "../../replication/raft/membership/lone-founder.ts";
+import { MembersFile } from "../../replication/raft/membership/members-file.ts";
+import type { FileSystem } from "../../runtime/index.ts";
+import type { LogView } from "../../wal/index.ts";
+import { addressAsName } from "./ha-setup.ts";
+import type { NodeSetup, RaftSetup } from "./node-setup.ts";
 
 type LogSummary = Pick<LogView, "base" | "last" | "hardState" | "outline" | "read">;
 

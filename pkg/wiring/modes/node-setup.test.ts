@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { NodeId } from "../../base/index.js";
-import { loadConfig } from "../../config/index.js";
-import { toNodeSetup } from "./node-setup.js";
+import type { NodeId } from "../../base/index.ts";
+import { loadConfig } from "../../config/index.ts";
+import { toNodeSetup } from "./node-setup.ts";
 
 it("a storage with a resolver sets the region's strategy to resolver", () => {
   const { config } = loadConfig({

@@ -1,21 +1,21 @@
 import { readFileSync } from "node:fs";
-import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.js";
-import { messageOf } from "../../base/message-of.js";
-import { formatHostPort } from "../../config/address.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config, Secret } from "../../config/index.js";
-import type { StoredIdentity } from "../../data-dir/identity.js";
-import { walDirectory } from "../../data-dir/layout.js";
-import type { ArbiterSettings } from "../../replication/arbiter/index.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { HaSettings } from "../../replication/ha-standby/index.js";
-import type { PeerCredentials } from "../../replication/index.js";
-import type { MultiRegionSettings } from "../../replication/multi-region/index.js";
-import type { SettingValues } from "../../replication/peers/shared-settings.js";
-import type { RaftSettings } from "../../replication/raft/index.js";
-import type { Address, TlsOptions } from "../../runtime/index.js";
-import { type BackupSetup, toBackupSetup } from "../backup/backup-setup.js";
-import { sharedSettingsOf } from "./shared-settings.js";
+import { type NodeId, parseNodeId, parseRegionId, type RegionId } from "../../base/index.ts";
+import { messageOf } from "../../base/message-of.ts";
+import { formatHostPort } from "../../config/address.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config, Secret } from "../../config/index.ts";
+import type { StoredIdentity } from "../../data-dir/identity.ts";
+import { walDirectory } from "../../data-dir/layout.ts";
+import type { ArbiterSettings } from "../../replication/arbiter/index.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { HaSettings } from "../../replication/ha-standby/index.ts";
+import type { PeerCredentials } from "../../replication/index.ts";
+import type { MultiRegionSettings } from "../../replication/multi-region/index.ts";
+import type { SettingValues } from "../../replication/peers/shared-settings.ts";
+import type { RaftSettings } from "../../replication/raft/index.ts";
+import type { Address, TlsOptions } from "../../runtime/index.ts";
+import { type BackupSetup, toBackupSetup } from "../backup/backup-setup.ts";
+import { sharedSettingsOf } from "./shared-settings.ts";
 
 /** The cluster listen address and the credentials that authenticate peers. */
 export interface ClusterPort extends PeerCredentials {

@@ -1,11 +1,11 @@
-import { openArbiter } from "../../replication/arbiter/index.js";
-import { openHaStandby } from "../../replication/ha-standby/index.js";
-import type { LogStore } from "../../replication/ports/index.js";
-import type { HttpClient, HttpRequest } from "../../runtime/index.js";
-import { nodeHttpClient } from "../../runtime/node/http-client.js";
-import type { ClusterTransports } from "./cluster-transports.js";
-import type { HaSetup } from "./node-setup.js";
-import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
+import { openArbiter } from "../../replication/arbiter/index.ts";
+import { openHaStandby } from "../../replication/ha-standby/index.ts";
+import type { LogStore } from "../../replication/ports/index.ts";
+import type { HttpClient, HttpRequest } from "../../runtime/index.ts";
+import { nodeHttpClient } from "../../runtime/node/http-client.ts";
+import type { ClusterTransports } from "./cluster-transports.ts";
+import type { HaSetup } from "./node-setup.ts";
+import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.ts";
 
 const HANDSHAKE_MS_MIN = 1_000;
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { parseNodeId, parseRegionId } from "../../base/index.js";
-import { crossRegionNodeId } from "./node-setup.js";
+import { parseNodeId, parseRegionId } from "../../base/index.ts";
+import { crossRegionNodeId } from "./node-setup.ts";
 
 const region = (name: string) => ({ self: parseRegionId(name) as never });
 const node = (name: string) => parseNodeId(name) as never;

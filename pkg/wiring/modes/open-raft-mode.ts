@@ -1,12 +1,12 @@
-import { invariant } from "../../base/index.js";
-import { renewDiskId } from "../../data-dir/identity.js";
-import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal.js";
-import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.js";
-import type { LogStore } from "../../replication/ports/index.js";
-import { openRaft } from "../../replication/raft/index.js";
-import { confirmRecovery } from "./confirm-recovery.js";
-import { crossRegionNodeId, type RaftSetup } from "./node-setup.js";
-import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.js";
+import { invariant } from "../../base/index.ts";
+import { renewDiskId } from "../../data-dir/identity.ts";
+import { handshakeRehearsal } from "../../replication/health/handshake-rehearsal.ts";
+import { type MultiRegionSettings, openMultiRegion } from "../../replication/multi-region/index.ts";
+import type { LogStore } from "../../replication/ports/index.ts";
+import { openRaft } from "../../replication/raft/index.ts";
+import { confirmRecovery } from "./confirm-recovery.ts";
+import { crossRegionNodeId, type RaftSetup } from "./node-setup.ts";
+import { type OpenModeDeps, openTransport, peerDepsOf } from "./peer-mode-deps.ts";
 
 /** Opens replication for a Raft member. The result takes ownership of the transport. */
 export async function openRaftMode(deps: OpenModeDeps, setup: RaftSetup, log: LogStore) {

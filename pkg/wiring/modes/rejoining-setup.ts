@@ -1,10 +1,10 @@
 import { join } from "node:path";
-import { FILES } from "../../data-dir/layout.js";
-import { removeFile } from "../../data-dir/move-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { REJOIN_REQUEST } from "../../replication/set-aside/inventory.js";
-import type { FileSystem, Logger } from "../../runtime/index.js";
-import type { NodeSetup } from "./node-setup.js";
+import { FILES } from "../../data-dir/layout.ts";
+import { removeFile } from "../../data-dir/move-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { REJOIN_REQUEST } from "../../replication/set-aside/inventory.ts";
+import type { FileSystem, Logger } from "../../runtime/index.ts";
+import type { NodeSetup } from "./node-setup.ts";
 
 /**
  * Disables bootstrap for a node that rejoins or awaits a restore, until it has its first entries.

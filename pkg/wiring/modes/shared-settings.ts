@@ -1,6 +1,6 @@
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import type { SettingValues } from "../../replication/peers/shared-settings.js";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import type { SettingValues } from "../../replication/peers/shared-settings.ts";
 
 /**
  * The settings of which only the leader's take effect, and which decide what happens to data.

@@ -1,6 +1,6 @@
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import type { WritePolicy } from "../../replication/client/write-consistency.js";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import type { WritePolicy } from "../../replication/client/write-consistency.ts";
 
 /**
  * Derives the extra acknowledgements that a write must wait for to satisfy

@@ -1,22 +1,22 @@
 /** BK-31: a node without writes asks its backup before it starts a new database. */
 
 import { join } from "node:path";
-import { CompletionFile } from "../../backup/archive/completion-file.js";
-import { isActiveActive } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { directoriesIn, FILES, PENDING_RESTORE, walDirectory } from "../../data-dir/layout.js";
-import { removeFile } from "../../data-dir/move-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { readStoredHistory } from "../../replication/history/history-file.js";
-import { lastWriteOf } from "../../replication/history/log-history.js";
-import { LogError } from "../../replication/ports/index.js";
-import { replaceFile } from "../../runtime/files.js";
-import { delay, type FileSystem, type Logger } from "../../runtime/index.js";
-import { readLog } from "../../wal/index.js";
-import { backupUrlOf } from "../backup/backup-setup.js";
-import type { NodeSystem } from "../node-system.js";
-import { type BackupContent, examineBackup } from "./backup-content.js";
-import { FOUNDER_WAIT_MS, mayBootstrap, surveyRole } from "./empty-cluster.js";
+import { CompletionFile } from "../../backup/archive/completion-file.ts";
+import { isActiveActive } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { directoriesIn, FILES, PENDING_RESTORE, walDirectory } from "../../data-dir/layout.ts";
+import { removeFile } from "../../data-dir/move-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { readStoredHistory } from "../../replication/history/history-file.ts";
+import { lastWriteOf } from "../../replication/history/log-history.ts";
+import { LogError } from "../../replication/ports/index.ts";
+import { replaceFile } from "../../runtime/files.ts";
+import { delay, type FileSystem, type Logger } from "../../runtime/index.ts";
+import { readLog } from "../../wal/index.ts";
+import { backupUrlOf } from "../backup/backup-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { type BackupContent, examineBackup } from "./backup-content.ts";
+import { FOUNDER_WAIT_MS, mayBootstrap, surveyRole } from "./empty-cluster.ts";
 
 const RETRY_MS = 1_000;
 /** Each shows that the node has had its data, or is about to get it. */

@@ -3,13 +3,13 @@
 import { existsSync } from "node:fs";
 import { dirname } from "node:path";
 import { fileURLToPath } from "node:url";
-import { isBlank } from "../../backup/catalog.js";
-import { BackupError, describeFailure } from "../../backup/errors.js";
-import { Repository } from "../../backup/repository.js";
-import { openStore } from "../../backup/stores/open-store.js";
-import type { Config } from "../../config/index.js";
-import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.js";
-import type { NodeSystem } from "../node-system.js";
+import { isBlank } from "../../backup/catalog.ts";
+import { BackupError, describeFailure } from "../../backup/errors.ts";
+import { Repository } from "../../backup/repository.ts";
+import { openStore } from "../../backup/stores/open-store.ts";
+import type { Config } from "../../config/index.ts";
+import { backupUrlOf, toBackupAccess } from "../backup/backup-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
 
 export type BackupContent =
   | { readonly kind: "empty" }

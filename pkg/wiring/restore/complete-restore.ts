@@ -1,21 +1,21 @@
 import { join } from "node:path";
-import { digestHash } from "../../backup/entry-codec.js";
-import { batchesOf } from "../../backup/recovery/replay.js";
-import type { SegmentContent } from "../../backup/repository.js";
-import { messageOf } from "../../base/message-of.js";
-import type { StoredIdentity } from "../../data-dir/identity.js";
-import { PENDING_RESTORE, walDirectory } from "../../data-dir/layout.js";
-import type { StoredKind } from "../../data-dir/stored-kinds.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { StateMachine } from "../../replication/ports/index.js";
-import { fileStamp } from "../../replication/set-aside/inventory.js";
-import { type DecodedSnapshot, decodeSnapshot } from "../../replication/snapshot/container.js";
-import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
-import { writeReserved } from "../../replication/snapshot/write-reserved.js";
-import { readChunks, replaceFile } from "../../runtime/files.js";
-import type { Logger } from "../../runtime/index.js";
-import type { NodeSystem } from "../node-system.js";
-import { decodeSegments } from "./pending-log.js";
+import { digestHash } from "../../backup/entry-codec.ts";
+import { batchesOf } from "../../backup/recovery/replay.ts";
+import type { SegmentContent } from "../../backup/repository.ts";
+import { messageOf } from "../../base/message-of.ts";
+import type { StoredIdentity } from "../../data-dir/identity.ts";
+import { PENDING_RESTORE, walDirectory } from "../../data-dir/layout.ts";
+import type { StoredKind } from "../../data-dir/stored-kinds.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { StateMachine } from "../../replication/ports/index.ts";
+import { fileStamp } from "../../replication/set-aside/inventory.ts";
+import { type DecodedSnapshot, decodeSnapshot } from "../../replication/snapshot/container.ts";
+import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.ts";
+import { writeReserved } from "../../replication/snapshot/write-reserved.ts";
+import { readChunks, replaceFile } from "../../runtime/files.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { decodeSegments } from "./pending-log.ts";
 
 interface RestoreDeps extends Pick<NodeSystem, "fileSystem" | "clock" | "timers"> {
   readonly replicationDir: string;

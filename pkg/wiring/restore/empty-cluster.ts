@@ -1,31 +1,31 @@
 /** BK-20: decides whether an empty node restores the backup, or copies its peers. */
 
 import { join } from "node:path";
-import { once } from "../../base/index.js";
-import { formatHostPort } from "../../config/address.js";
-import { isOneRaftGroup } from "../../config/config.js";
-import type { Config } from "../../config/index.js";
-import { directoriesIn, FILES, walDirectory } from "../../data-dir/layout.js";
-import { removeFile } from "../../data-dir/move-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { Transport } from "../../replication/ports/index.js";
-import { founderOf } from "../../replication/raft/membership/survey.js";
-import { replaceFile } from "../../runtime/files.js";
-import { delay, type FileSystem, type Logger } from "../../runtime/index.js";
-import { readLog } from "../../wal/index.js";
-import { withBackupCopies } from "../copies/open-backup-copies.js";
-import { peerCopies } from "../copies/peer-copies.js";
-import { selectChain } from "../copies/select-chain.js";
-import { remoteMembers } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
+import { once } from "../../base/index.ts";
+import { formatHostPort } from "../../config/address.ts";
+import { isOneRaftGroup } from "../../config/config.ts";
+import type { Config } from "../../config/index.ts";
+import { directoriesIn, FILES, walDirectory } from "../../data-dir/layout.ts";
+import { removeFile } from "../../data-dir/move-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { Transport } from "../../replication/ports/index.ts";
+import { founderOf } from "../../replication/raft/membership/survey.ts";
+import { replaceFile } from "../../runtime/files.ts";
+import { delay, type FileSystem, type Logger } from "../../runtime/index.ts";
+import { readLog } from "../../wal/index.ts";
+import { withBackupCopies } from "../copies/open-backup-copies.ts";
+import { peerCopies } from "../copies/peer-copies.ts";
+import { selectChain } from "../copies/select-chain.ts";
+import { remoteMembers } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
 import {
   configuredPeers,
   type MemberReport,
   type MemberResponse,
   surveyMembers,
-} from "../survey-members.js";
-import { listenAsFounder, waitsToRestore } from "./founder-listener.js";
-import type { ReplicationOptions } from "./stage-replication.js";
+} from "../survey-members.ts";
+import { listenAsFounder, waitsToRestore } from "./founder-listener.ts";
+import type { ReplicationOptions } from "./stage-replication.ts";
 
 const ROUND_MS = 500;
 /** A member blocks a host that presents a wrong secret more often. */

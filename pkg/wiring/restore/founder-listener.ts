@@ -1,14 +1,14 @@
 /** BK-20: lets the peers tell a node that waits to restore from one that has not started. */
 
-import type { NodeId } from "../../base/index.js";
-import type { Config } from "../../config/index.js";
-import { handleAdminCommand } from "../../replication/admin/admin-rpc.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { MessageType, type Transport } from "../../replication/ports/index.js";
-import type { SeedFailure } from "../../replication/raft/membership/survey.js";
-import { toPort } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
-import { createCommandTransport } from "../skip/with-members.js";
+import type { NodeId } from "../../base/index.ts";
+import type { Config } from "../../config/index.ts";
+import { handleAdminCommand } from "../../replication/admin/admin-rpc.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { MessageType, type Transport } from "../../replication/ports/index.ts";
+import type { SeedFailure } from "../../replication/raft/membership/survey.ts";
+import { toPort } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { createCommandTransport } from "../skip/with-members.ts";
 
 const SETTING = "backup.restore_if_empty";
 

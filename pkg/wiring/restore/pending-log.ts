@@ -8,10 +8,10 @@ import {
   packEntries,
   unpackEntries,
   withOutcomes,
-} from "../../backup/entry-codec.js";
-import type { SegmentContent } from "../../backup/repository.js";
-import { ByteReader } from "../../base/byte-reader.js";
-import { StateMachineError } from "../../replication/ports/state-machine.js";
+} from "../../backup/entry-codec.ts";
+import type { SegmentContent } from "../../backup/repository.ts";
+import { ByteReader } from "../../base/byte-reader.ts";
+import { StateMachineError } from "../../replication/ports/state-machine.ts";
 
 export const PENDING_LOG_FORMAT = "pending-log-1";
 

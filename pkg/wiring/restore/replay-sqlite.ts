@@ -1,8 +1,8 @@
-import { digestHash } from "../../backup/entry-codec.js";
-import { batchesOf } from "../../backup/recovery/replay.js";
-import type { Awaitable, Position } from "../../base/index.js";
-import type { Digest, Entry } from "../../replication/ports/index.js";
-import type { ApplicationContent } from "./stage-application.js";
+import { digestHash } from "../../backup/entry-codec.ts";
+import { batchesOf } from "../../backup/recovery/replay.ts";
+import type { Awaitable, Position } from "../../base/index.ts";
+import type { Digest, Entry } from "../../replication/ports/index.ts";
+import type { ApplicationContent } from "./stage-application.ts";
 
 export type SqliteContent = Omit<ApplicationContent, "position">;
 

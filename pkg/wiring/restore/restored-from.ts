@@ -1,8 +1,8 @@
-import type { RestoredFrom } from "../../backup/index.js";
-import { FILES } from "../../data-dir/layout.js";
-import { decodeHistory, encodeHistory } from "../../replication/history/index.js";
-import { readFile, replaceFile } from "../../runtime/files.js";
-import type { FileSystem } from "../../runtime/index.js";
+import type { RestoredFrom } from "../../backup/index.ts";
+import { FILES } from "../../data-dir/layout.ts";
+import { decodeHistory, encodeHistory } from "../../replication/history/index.ts";
+import { readFile, replaceFile } from "../../runtime/files.ts";
+import type { FileSystem } from "../../runtime/index.ts";
 
 export async function writeRestoredFrom(
   fileSystem: FileSystem,

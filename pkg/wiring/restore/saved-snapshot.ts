@@ -1,13 +1,13 @@
 import { dirname } from "node:path";
-import type { Config } from "../../config/index.js";
-import type { StoredKind } from "../../data-dir/stored-kinds.js";
-import type { ReplicatorClient } from "../../replication/index.js";
-import type { SnapshotReader, StateMachine } from "../../replication/ports/index.js";
-import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.js";
-import { writeReserved } from "../../replication/snapshot/write-reserved.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { systemClock } from "../../runtime/node/time.js";
-import { runningHistoryAt } from "./snapshot-history.js";
+import type { Config } from "../../config/index.ts";
+import type { StoredKind } from "../../data-dir/stored-kinds.ts";
+import type { ReplicatorClient } from "../../replication/index.ts";
+import type { SnapshotReader, StateMachine } from "../../replication/ports/index.ts";
+import { toSnapshotFile } from "../../replication/snapshot/snapshot-file.ts";
+import { writeReserved } from "../../replication/snapshot/write-reserved.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { systemClock } from "../../runtime/node/time.ts";
+import { runningHistoryAt } from "./snapshot-history.ts";
 
 interface RunningNode {
   readonly config: Config;

@@ -1,13 +1,13 @@
-import type { Position } from "../../base/index.js";
+import type { Position } from "../../base/index.ts";
 import {
   decodeHistory,
   HISTORY_ACTION,
   type History,
   historyUpTo,
   readStoredHistory,
-} from "../../replication/history/index.js";
-import type { ReplicatorClient } from "../../replication/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
+} from "../../replication/history/index.ts";
+import type { ReplicatorClient } from "../../replication/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
 
 const TIMEOUT_MS = 2_000;
 

@@ -1,17 +1,17 @@
 import { existsSync, mkdtempSync, renameSync, rmSync } from "node:fs";
 import { dirname, join } from "node:path";
-import { BackupError } from "../../backup/errors.js";
-import { requireSpace } from "../../replication/ports/disk-space.js";
-import { silentLogger } from "../../runtime/index.js";
-import { nodeFileSystem } from "../../runtime/node/file-system.js";
-import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.js";
-import { systemError } from "../../runtime/node/system-error.js";
-import { threadProgram } from "../../runtime/node/threads.js";
-import { invalid } from "../../sqlite/errors.js";
-import { connect } from "../../sqlite/file/connection.js";
-import { dropInternalTables, readMetadata } from "../../sqlite/file/metadata.js";
-import { SqliteMachine } from "../../sqlite/replica/machine.js";
-import { replaySqlite, type SqliteContent } from "./replay-sqlite.js";
+import { BackupError } from "../../backup/errors.ts";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
+import { silentLogger } from "../../runtime/index.ts";
+import { nodeFileSystem } from "../../runtime/node/file-system.ts";
+import { syncDirectoryNow, syncFileNow } from "../../runtime/node/sync-path.ts";
+import { systemError } from "../../runtime/node/system-error.ts";
+import { threadProgram } from "../../runtime/node/threads.ts";
+import { invalid } from "../../sqlite/errors.ts";
+import { connect } from "../../sqlite/file/connection.ts";
+import { dropInternalTables, readMetadata } from "../../sqlite/file/metadata.ts";
+import { SqliteMachine } from "../../sqlite/replica/machine.ts";
+import { replaySqlite, type SqliteContent } from "./replay-sqlite.ts";
 
 const OBSTACLES = {
   function: {
@@ -64,7 +64,7 @@ export async function restorePlainFiles(
         );
       if (directory !== undefined) {
         const stage = stageFor(directory);
-        const { extractFiles } = await import("../../files/disk/extract.js");
+        const { extractFiles } = await import("../../files/disk/extract.ts");
         await extractFiles(connection, stage, onProgress);
         moveIntoPlace(stage, directory);
       }

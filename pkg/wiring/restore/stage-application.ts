@@ -4,24 +4,24 @@
  */
 
 import { join } from "node:path";
-import { withOutcomes } from "../../backup/entry-codec.js";
-import { type RecoveryPlan, readRange } from "../../backup/recovery/plan.js";
-import type { Repository, SegmentContent } from "../../backup/repository.js";
-import { type Position, toLogIndex, toTerm } from "../../base/index.js";
-import { PENDING_RESTORE } from "../../data-dir/layout.js";
-import { STORED_OWN, type StoredKind } from "../../data-dir/stored-kinds.js";
-import type { History } from "../../replication/history/index.js";
-import { requireSpace } from "../../replication/ports/disk-space.js";
-import { encodeSnapshot } from "../../replication/snapshot/container.js";
-import { replaceFile } from "../../runtime/files.js";
-import { nodeSystem } from "../node-system.js";
-import { encodeSegment, PENDING_LOG_FORMAT } from "./pending-log.js";
+import { withOutcomes } from "../../backup/entry-codec.ts";
+import { type RecoveryPlan, readRange } from "../../backup/recovery/plan.ts";
+import type { Repository, SegmentContent } from "../../backup/repository.ts";
+import { type Position, toLogIndex, toTerm } from "../../base/index.ts";
+import { PENDING_RESTORE } from "../../data-dir/layout.ts";
+import { STORED_OWN, type StoredKind } from "../../data-dir/stored-kinds.ts";
+import type { History } from "../../replication/history/index.ts";
+import { requireSpace } from "../../replication/ports/disk-space.ts";
+import { encodeSnapshot } from "../../replication/snapshot/container.ts";
+import { replaceFile } from "../../runtime/files.ts";
+import { nodeSystem } from "../node-system.ts";
+import { encodeSegment, PENDING_LOG_FORMAT } from "./pending-log.ts";
 import {
   type ReplicationOptions,
   type StagedNode,
   type StageSystem,
   stageReplication,
-} from "./stage-replication.js";
+} from "./stage-replication.ts";
 
 export interface ApplicationContent {
   /** The input of `StateMachine.restore`; undefined for the empty state. */

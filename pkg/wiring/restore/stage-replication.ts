@@ -1,14 +1,14 @@
-import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.js";
-import { loadOrCreateIdentity } from "../../data-dir/identity.js";
-import { type DataDirectories, walDirectory } from "../../data-dir/layout.js";
-import type { StoredKind } from "../../data-dir/stored-kinds.js";
-import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.js";
-import type { Learner } from "../../replication/raft/core/membership.js";
-import { forceSingleVoter } from "../../replication/raft/force-recovery.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { openSegmentedLog } from "../../wal/index.js";
-import type { NodeSystem } from "../node-system.js";
-import { writeRestoredFrom } from "./restored-from.js";
+import { type NodeId, type Position, termOfNewHistory, toLogIndex } from "../../base/index.ts";
+import { loadOrCreateIdentity } from "../../data-dir/identity.ts";
+import { type DataDirectories, walDirectory } from "../../data-dir/layout.ts";
+import type { StoredKind } from "../../data-dir/stored-kinds.ts";
+import { type History, historyUpTo, writeStoredHistory } from "../../replication/history/index.ts";
+import type { Learner } from "../../replication/raft/core/membership.ts";
+import { forceSingleVoter } from "../../replication/raft/force-recovery.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { openSegmentedLog } from "../../wal/index.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { writeRestoredFrom } from "./restored-from.ts";
 
 /** The bootstrap parameters of `--new-cluster`. */
 export interface NewCluster {

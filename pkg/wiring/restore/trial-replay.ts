@@ -1,10 +1,10 @@
-import { ScratchReplica } from "../../sqlite/replica/scratch-replica.js";
+import { ScratchReplica } from "../../sqlite/replica/scratch-replica.ts";
 import {
   type ReplayHooks,
   type ReplayObstacle,
   replaySqlite,
   type SqliteContent,
-} from "./replay-sqlite.js";
+} from "./replay-sqlite.ts";
 
 /** Replays a SQLite backup in the calling thread, into a file that the caller then deletes. */
 export function trialReplay(

@@ -1,13 +1,13 @@
 import path from "node:path";
-import type { Config, LoadedConfig } from "../../config/index.js";
-import type { Purpose } from "../../config/load.js";
+import type { Config, LoadedConfig } from "../../config/index.ts";
+import type { Purpose } from "../../config/load.ts";
 import {
   type DefaultDataDir,
   defaultDataDir,
   defaultFilesDataDir,
   hasFilesDataDir,
-} from "./default-data-dir.js";
-import { loadSettings, type SettingsSources } from "./load-settings.js";
+} from "./default-data-dir.ts";
+import { loadSettings, type SettingsSources } from "./load-settings.ts";
 
 /**
  * Like `loadSettings`, for an application's node, whose data directory has another default.

@@ -2,8 +2,8 @@ import { mkdirSync, mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { openSqlite } from "../open-sqlite.js";
-import { readArguments } from "./config-sources.js";
+import { openSqlite } from "../open-sqlite.ts";
+import { readArguments } from "./config-sources.ts";
 
 function scratch() {
   const directory = mkdtempSync(path.join(tmpdir(), "data-dir-"));

@@ -1,7 +1,7 @@
 /** Refuses the argument of a plain SQLite driver, for which a node would create a directory. */
 
 import { existsSync } from "node:fs";
-import { ConfigError, problemOf } from "../../config/index.js";
+import { ConfigError, problemOf } from "../../config/index.ts";
 
 const IN_MEMORY = /(^|[\\/]|^file:):memory:(\?|$)|^file:.*[?&]mode=memory/;
 const DATABASE_FILE = /^file:|\.(db3?|s3db|sqlite3?)$/i;

@@ -1,8 +1,8 @@
 import { isDeepStrictEqual } from "node:util";
-import { ReplicationError } from "../../replication/errors.js";
-import type { TlsOptions } from "../../runtime/index.js";
-import { identityOf, roleDefects } from "../../runtime/node/certificate-defects.js";
-import { certifies } from "../../transport/index.js";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { TlsOptions } from "../../runtime/index.ts";
+import { identityOf, roleDefects } from "../../runtime/node/certificate-defects.ts";
+import { certifies } from "../../transport/index.ts";
 
 /** What peers require of a node's certificate. */
 export interface CertificateUse {

@@ -1,12 +1,12 @@
 import { readFileSync, statSync } from "node:fs";
-import { decodeText } from "../../config/decode-text.js";
-import type { Config } from "../../config/index.js";
-import { isSection, isSettingName } from "../../config/load.js";
-import { readYaml } from "../../config/read-yaml.js";
-import { SETTING_NAMES, type SettingName, settingOf } from "../../config/settings.js";
-import { problem, problemIf } from "../../replication/catalogue.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import type { Clock } from "../../runtime/index.js";
+import { decodeText } from "../../config/decode-text.ts";
+import type { Config } from "../../config/index.ts";
+import { isSection, isSettingName } from "../../config/load.ts";
+import { readYaml } from "../../config/read-yaml.ts";
+import { SETTING_NAMES, type SettingName, settingOf } from "../../config/settings.ts";
+import { problem, problemIf } from "../../replication/catalogue.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import type { Clock } from "../../runtime/index.ts";
 
 /** Health reports within this time share one read of the file. */
 const FRESH_MS = 1_000;

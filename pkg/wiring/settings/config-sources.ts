@@ -11,11 +11,11 @@ import {
   type LoadOptions,
   problemOf,
   renderProblems,
-} from "../../config/index.js";
-import { reloadConfig } from "../../config/load.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { DEFAULT_LIMITS, type ReplicationLimits } from "../../replication/limits.js";
-import { OptionChecker, type OptionRules } from "../../replication/options/checker.js";
+} from "../../config/index.ts";
+import { reloadConfig } from "../../config/load.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { DEFAULT_LIMITS, type ReplicationLimits } from "../../replication/limits.ts";
+import { OptionChecker, type OptionRules } from "../../replication/options/checker.ts";
 import {
   ANY,
   COUNT,
@@ -23,17 +23,17 @@ import {
   matching,
   OBJECT,
   withMethods,
-} from "../../replication/options/rules.js";
-import { type Logger, silentLogger, toLogger, type WithAnyLogger } from "../../runtime/index.js";
-import { warningLogger } from "../../runtime/node/warning-logger.js";
-import { FILES_VARIABLE } from "../../runtime/node/writer-mark.js";
-import { configForKind } from "../kinds/check-kind.js";
-import type { StateKind } from "../kinds/state-kind.js";
-import type { CreateReplicatorOptions } from "../replicator-options.js";
-import { checkDataDir } from "./check-data-dir.js";
-import { loadSettings, type SettingsSources } from "./load-settings.js";
-import { checkUnreadEnvironment } from "./unread-environment.js";
-import { refuseVolatileData } from "./volatile-data.js";
+} from "../../replication/options/rules.ts";
+import { type Logger, silentLogger, toLogger, type WithAnyLogger } from "../../runtime/index.ts";
+import { warningLogger } from "../../runtime/node/warning-logger.ts";
+import { FILES_VARIABLE } from "../../runtime/node/writer-mark.ts";
+import { configForKind } from "../kinds/check-kind.ts";
+import type { StateKind } from "../kinds/state-kind.ts";
+import type { CreateReplicatorOptions } from "../replicator-options.ts";
+import { checkDataDir } from "./check-data-dir.ts";
+import { loadSettings, type SettingsSources } from "./load-settings.ts";
+import { checkUnreadEnvironment } from "./unread-environment.ts";
+import { refuseVolatileData } from "./volatile-data.ts";
 
 /** Where an embedded node takes its settings from. `dataDir` and `settings` override `env`. */
 export interface ConfigSources {

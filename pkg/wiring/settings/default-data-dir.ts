@@ -2,10 +2,10 @@
 
 import { accessSync, constants, existsSync, lstatSync } from "node:fs";
 import path from "node:path";
-import { ConfigError, problemOf } from "../../config/index.js";
-import { FILES, FILES_DATA_DIR, sqliteFile } from "../../data-dir/layout.js";
-import { canonicalPath } from "../../runtime/node/canonical-path.js";
-import { isMountPoint } from "../../runtime/node/volume.js";
+import { ConfigError, problemOf } from "../../config/index.ts";
+import { FILES, FILES_DATA_DIR, sqliteFile } from "../../data-dir/layout.ts";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
+import { isMountPoint } from "../../runtime/node/volume.ts";
 
 export interface DefaultDataDir {
   readonly dataDir: string;

@@ -1,8 +1,8 @@
 import { resolve } from "node:path";
-import { type LoadedConfig, type LoadOptions, loadConfig } from "../../config/index.js";
-import type { Purpose } from "../../config/load.js";
-import { readText } from "../../config/read-text.js";
-import { interfaceAddresses, locateHosts } from "../../runtime/node/locate-hosts.js";
+import { type LoadedConfig, type LoadOptions, loadConfig } from "../../config/index.ts";
+import type { Purpose } from "../../config/load.ts";
+import { readText } from "../../config/read-text.ts";
+import { interfaceAddresses, locateHosts } from "../../runtime/node/locate-hosts.ts";
 
 export interface SettingsSources extends Omit<LoadOptions, "file"> {
   /** The configuration file, or its path. Defaults to the file that `NORNICDB_CONFIG` names. */

@@ -1,9 +1,9 @@
 import { mkdtempSync, rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { VirtualTime } from "../../../test/support/index.js";
-import { loadConfig } from "../../config/index.js";
-import { watchSecretFiles } from "./secret-files.js";
+import { VirtualTime } from "../../../test/support/index.ts";
+import { loadConfig } from "../../config/index.ts";
+import { watchSecretFiles } from "./secret-files.ts";
 
 function watch(reload = () => {}, reloadTokens = () => false) {
   const folder = mkdtempSync(`${tmpdir()}/secret-files-`);

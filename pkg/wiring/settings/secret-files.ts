@@ -1,11 +1,11 @@
 import { createHash } from "node:crypto";
 import { readFileSync, statSync } from "node:fs";
-import { messageOf } from "../../base/message-of.js";
-import type { Config, SettingName } from "../../config/index.js";
-import { problem } from "../../replication/catalogue.js";
-import { ReplicationError } from "../../replication/errors.js";
-import type { HealthProblem } from "../../replication/problem.js";
-import type { Cancel, Logger, Timers } from "../../runtime/index.js";
+import { messageOf } from "../../base/message-of.ts";
+import type { Config, SettingName } from "../../config/index.ts";
+import { problem } from "../../replication/catalogue.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import type { HealthProblem } from "../../replication/problem.ts";
+import type { Cancel, Logger, Timers } from "../../runtime/index.ts";
 
 const POLL_MS = 1_000;
 /** A failed reload is repeated after this many polls, because a certificate may have become valid. */

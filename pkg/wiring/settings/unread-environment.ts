@@ -6,10 +6,10 @@ import {
   nodeVariables,
   problemOf,
   readEnvironment,
-} from "../../config/index.js";
-import { PEER_SETTINGS } from "../../config/no-effect.js";
-import { environmentName, type SettingName } from "../../config/settings.js";
-import type { Logger } from "../../runtime/index.js";
+} from "../../config/index.ts";
+import { PEER_SETTINGS } from "../../config/no-effect.ts";
+import { environmentName, type SettingName } from "../../config/settings.ts";
+import type { Logger } from "../../runtime/index.ts";
 
 const MODE = "cluster.mode";
 const LOCATIONS: readonly SettingName[] = ["data_dir", "cluster.data_dir", "backup.url"];

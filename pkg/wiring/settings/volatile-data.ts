@@ -1,5 +1,5 @@
-import { ConfigError, problemOf } from "../../config/index.js";
-import type { Logger } from "../../runtime/index.js";
+import { ConfigError, problemOf } from "../../config/index.ts";
+import type { Logger } from "../../runtime/index.ts";
 
 /**
  * Starts no new database where a deployment or a build may delete it. Existing data still opens.

@@ -1,23 +1,23 @@
-import { isNoSpace, once } from "../../base/index.js";
-import { AbortIndex } from "../../replication/abort/abort-index.js";
-import { AbortingStateMachine } from "../../replication/abort/aborting-state-machine.js";
-import { BoundFiles } from "../../replication/abort/bound-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { OutcomeFiles } from "../../replication/outcomes/outcome-files.js";
-import type { LogStore, StateMachine } from "../../replication/ports/index.js";
+import { isNoSpace, once } from "../../base/index.ts";
+import { AbortIndex } from "../../replication/abort/abort-index.ts";
+import { AbortingStateMachine } from "../../replication/abort/aborting-state-machine.ts";
+import { BoundFiles } from "../../replication/abort/bound-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { OutcomeFiles } from "../../replication/outcomes/outcome-files.ts";
+import type { LogStore, StateMachine } from "../../replication/ports/index.ts";
 import {
   type FailedRange,
   ProgressFile,
   readProgress,
-} from "../../replication/skip/apply-progress.js";
-import { awaitSkip, isResolved } from "../../replication/skip/decide-skip.js";
-import { APPLY_DIRECTORY } from "../../replication/skip/skip-list.js";
-import { SkipMember } from "../../replication/skip/skip-member.js";
-import { SkippingStateMachine } from "../../replication/skip/skipping-state-machine.js";
-import type { Logger } from "../../runtime/index.js";
-import type { KindTraits } from "../kinds/state-kind.js";
-import type { NodeSetup } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
+} from "../../replication/skip/apply-progress.ts";
+import { awaitSkip, isResolved } from "../../replication/skip/decide-skip.ts";
+import { APPLY_DIRECTORY } from "../../replication/skip/skip-list.ts";
+import { SkipMember } from "../../replication/skip/skip-member.ts";
+import { SkippingStateMachine } from "../../replication/skip/skipping-state-machine.ts";
+import type { Logger } from "../../runtime/index.ts";
+import type { KindTraits } from "../kinds/state-kind.ts";
+import type { NodeSetup } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
 
 export interface Skipping {
   readonly member: SkipMember;
@@ -35,7 +35,7 @@ interface SkippingDeps {
   readonly logger: Logger;
 }
 
-export const loadWithMembers = once(() => import("./with-members.js"));
+export const loadWithMembers = once(() => import("./with-members.ts"));
 
 /** Lets an operator skip entries of an application's state machine. Call before the mode opens. */
 export async function openSkipping(

@@ -1,23 +1,23 @@
-import { toLogIndex } from "../../base/index.js";
-import type { Config } from "../../config/index.js";
-import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.js";
-import { BoundFiles } from "../../replication/abort/bound-files.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { decodeLevel } from "../../replication/ports/format-level.js";
-import type { Entry } from "../../replication/ports/index.js";
+import { toLogIndex } from "../../base/index.ts";
+import type { Config } from "../../config/index.ts";
+import { IDENTITY_FILE, readIdentity } from "../../data-dir/identity.ts";
+import { BoundFiles } from "../../replication/abort/bound-files.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { decodeLevel } from "../../replication/ports/format-level.ts";
+import type { Entry } from "../../replication/ports/index.ts";
 import {
   alreadyApplied,
   decideSkip,
   type SkipOptions,
-} from "../../replication/skip/decide-skip.js";
-import { APPLY_DIRECTORY, skipOf } from "../../replication/skip/skip-list.js";
-import { SkipMember } from "../../replication/skip/skip-member.js";
-import { readLog } from "../../wal/index.js";
-import { toHaSetup } from "../modes/ha-setup.js";
-import { hasRunInPair } from "../modes/mode-change.js";
-import { toNodeSetup, toPort } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
-import { withMembers } from "./with-members.js";
+} from "../../replication/skip/decide-skip.ts";
+import { APPLY_DIRECTORY, skipOf } from "../../replication/skip/skip-list.ts";
+import { SkipMember } from "../../replication/skip/skip-member.ts";
+import { readLog } from "../../wal/index.ts";
+import { toHaSetup } from "../modes/ha-setup.ts";
+import { hasRunInPair } from "../modes/mode-change.ts";
+import { toNodeSetup, toPort } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
+import { withMembers } from "./with-members.ts";
 
 export interface SkippedEntry {
   readonly entry: Entry;

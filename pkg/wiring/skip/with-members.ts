@@ -1,12 +1,12 @@
 import { statSync } from "node:fs";
-import type { PeerAddress, Transport } from "../../replication/ports/index.js";
-import { readRecoveryInfo } from "../../replication/raft/force-recovery.js";
-import type { SkipDeps } from "../../replication/skip/decide-skip.js";
-import type { SkipMember } from "../../replication/skip/skip-member.js";
-import { noMetrics, silentLogger } from "../../runtime/index.js";
-import { createTransport } from "../../transport/tcp/tcp-transport.js";
-import type { ClusterPort, NodeSetup } from "../modes/node-setup.js";
-import type { NodeSystem } from "../node-system.js";
+import type { PeerAddress, Transport } from "../../replication/ports/index.ts";
+import { readRecoveryInfo } from "../../replication/raft/force-recovery.ts";
+import type { SkipDeps } from "../../replication/skip/decide-skip.ts";
+import type { SkipMember } from "../../replication/skip/skip-member.ts";
+import { noMetrics, silentLogger } from "../../runtime/index.ts";
+import { createTransport } from "../../transport/tcp/tcp-transport.ts";
+import type { ClusterPort, NodeSetup } from "../modes/node-setup.ts";
+import type { NodeSystem } from "../node-system.ts";
 
 export interface MembersDeps {
   readonly setup: NodeSetup;

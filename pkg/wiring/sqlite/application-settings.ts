@@ -1,19 +1,19 @@
 import { existsSync } from "node:fs";
-import type { Config, Environment, LoadedConfig } from "../../config/index.js";
-import { sqliteFile as replicaFile } from "../../data-dir/layout.js";
-import type { FileSettings } from "../../files/listed-paths.js";
-import type { Logger } from "../../runtime/index.js";
-import { pinoLogger } from "../../runtime/node/logger.js";
-import { type CheckedDefinition, checkDefinition } from "../../sqlite/api/definition.js";
-import { invalid } from "../../sqlite/errors.js";
-import { SQLITE_KIND } from "../kinds/sqlite.js";
-import { loadApplicationSettings } from "../settings/application-settings.js";
-import { toConfig } from "../settings/config-sources.js";
-import { refuseVolatileData } from "../settings/volatile-data.js";
-import { clientVariables } from "./client-variables.js";
-import { fileSettings } from "./file-settings.js";
-import { standardErrorLogger } from "./standard-error-logger.js";
-import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
+import type { Config, Environment, LoadedConfig } from "../../config/index.ts";
+import { sqliteFile as replicaFile } from "../../data-dir/layout.ts";
+import type { FileSettings } from "../../files/listed-paths.ts";
+import type { Logger } from "../../runtime/index.ts";
+import { pinoLogger } from "../../runtime/node/logger.ts";
+import { type CheckedDefinition, checkDefinition } from "../../sqlite/api/definition.ts";
+import { invalid } from "../../sqlite/errors.ts";
+import { SQLITE_KIND } from "../kinds/sqlite.ts";
+import { loadApplicationSettings } from "../settings/application-settings.ts";
+import { toConfig } from "../settings/config-sources.ts";
+import { refuseVolatileData } from "../settings/volatile-data.ts";
+import { clientVariables } from "./client-variables.ts";
+import { fileSettings } from "./file-settings.ts";
+import { standardErrorLogger } from "./standard-error-logger.ts";
+import { fromStartDirectory, START_DIRECTORY } from "./start-directory.ts";
 
 export interface ApplicationSettings {
   readonly config: Config;

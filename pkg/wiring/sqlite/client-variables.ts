@@ -1,6 +1,6 @@
 /** The variables by which `run` makes a command a client of its node. Children inherit them. */
 
-import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.js";
+import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.ts";
 
 /** Both paths are absolute. */
 export interface NodeLocation {

@@ -2,9 +2,9 @@
 
 import { createRequire } from "node:module";
 import path from "node:path";
-import { sh } from "../../base/shell.js";
-import type { FileSettings, PathRules } from "../../files/path-rules.js";
-import { attempt } from "../../files/unlisted/record.js";
+import { sh } from "../../base/shell.ts";
+import type { FileSettings, PathRules } from "../../files/path-rules.ts";
+import { attempt } from "../../files/unlisted/record.ts";
 
 /** The options of Node.js whose value may be the next argument. */
 const TAKES_VALUE = /^(-r|-C|--(require|import|(experimental-)?loader|env-file|conditions|title))$/;

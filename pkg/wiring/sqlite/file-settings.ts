@@ -1,9 +1,9 @@
 import { fileURLToPath } from "node:url";
-import type { Config, LoadedConfig } from "../../config/index.js";
-import type { FileSettings } from "../../files/listed-paths.js";
-import { defaultLocalPaths } from "../../files/unlisted/policy.js";
-import { ReplicationError } from "../../replication/errors.js";
-import { fromStartDirectory, START_DIRECTORY } from "./start-directory.js";
+import type { Config, LoadedConfig } from "../../config/index.ts";
+import type { FileSettings } from "../../files/listed-paths.ts";
+import { defaultLocalPaths } from "../../files/unlisted/policy.ts";
+import { ReplicationError } from "../../replication/errors.ts";
+import { fromStartDirectory, START_DIRECTORY } from "./start-directory.ts";
 
 /** @param config - with absolute directories */
 export function fileSettings(

@@ -1,6 +1,6 @@
-import type { Logger } from "../../runtime/index.js";
-import { writeStandardError } from "../../runtime/node/host-process.js";
-import { warningLogger } from "../../runtime/node/warning-logger.js";
+import type { Logger } from "../../runtime/index.ts";
+import { writeStandardError } from "../../runtime/node/host-process.ts";
+import { warningLogger } from "../../runtime/node/warning-logger.ts";
 
 /** The warnings of a node in a process whose event loop may be blocked. */
 export function standardErrorLogger(): Logger {

@@ -1,14 +1,14 @@
 import { existsSync } from "node:fs";
-import type { LoadedConfig } from "../../config/index.js";
+import type { LoadedConfig } from "../../config/index.ts";
 import {
   type Diagnosis,
   diagnose,
   isCurrent,
   uncoveredFindings,
-} from "../../files/unlisted/findings.js";
-import { writePolicy } from "../../files/unlisted/policy.js";
-import { attempt } from "../../files/unlisted/record.js";
-import { fileSettings } from "./file-settings.js";
+} from "../../files/unlisted/findings.ts";
+import { writePolicy } from "../../files/unlisted/policy.ts";
+import { attempt } from "../../files/unlisted/record.ts";
+import { fileSettings } from "./file-settings.ts";
 
 /** The unlisted writes of the last run of a stopped node, under the given settings. */
 export function unlistedOfStopped(loaded: LoadedConfig): Diagnosis | undefined {

@@ -5,7 +5,7 @@ import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { request } from "node:http";
 import path from "node:path";
 import { text } from "node:stream/consumers";
-import { listProcesses } from "../../../pkg/runtime/node/processes.js";
+import { listProcesses } from "../../../pkg/runtime/node/processes.ts";
 
 const EXAMPLE = path.resolve("examples/deploy/application");
 const REQUEST_TIMEOUT_MS = 10_000;

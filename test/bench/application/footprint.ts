@@ -2,8 +2,8 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { type Figures, median } from "../support/report.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { type Figures, median } from "../support/report.ts";
 import {
   applicationOf,
   LISTED,
@@ -12,7 +12,7 @@ import {
   startApplication,
   stop,
   UNDER_RUN,
-} from "./example.js";
+} from "./example.ts";
 
 const POLL_MS = 10;
 const START_MS_MAX = 60_000;

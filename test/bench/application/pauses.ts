@@ -1,9 +1,9 @@
 /** The pause of the example application behind HAProxy, when the member that runs it goes away. */
 import type { ChildProcess } from "node:child_process";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { benchCluster, waitFor } from "../support/processes.js";
-import { type Figures, median } from "../support/report.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { benchCluster, waitFor } from "../support/processes.ts";
+import { type Figures, median } from "../support/report.ts";
 import {
   applicationOf,
   LISTED,
@@ -13,7 +13,7 @@ import {
   stop,
   UNDER_RUN,
   type Upstream,
-} from "./example.js";
+} from "./example.ts";
 
 const IDS = ["a", "b", "c"];
 const INTERVAL_MS = 20;

@@ -6,8 +6,8 @@
 
 import { randomUUID } from "node:crypto";
 import { pathToFileURL } from "node:url";
-import { type History, nowMs } from "./history.js";
-import { KINDS } from "./kinds.js";
+import { type History, nowMs } from "./history.ts";
+import { KINDS } from "./kinds.ts";
 
 const group = process.env.NORNICDB_CLUSTER_REGION_ID ?? "";
 /**

@@ -1,9 +1,9 @@
 /** The workload of the deployment benchmark on each kind of state. */
 
-import type * as Library from "../../../pkg/api/index.js";
-import type * as Sqlite from "../../../pkg/api/sqlite.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
-import type { Content } from "./history.js";
+import type * as Library from "../../../pkg/api/index.ts";
+import type * as Sqlite from "../../../pkg/api/sqlite.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
+import type { Content } from "./history.ts";
 
 interface Store {
   readonly node: Library.NodeHandle;

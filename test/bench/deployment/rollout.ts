@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import type { Topology } from "../../../cmd/testing/launcher/index.js";
-import { benchCluster, type LocalCluster, NORNICD } from "../support/processes.js";
-import type { Commands } from "./application.js";
+import type { Topology } from "../../../cmd/testing/launcher/index.ts";
+import { benchCluster, type LocalCluster, NORNICD } from "../support/processes.ts";
+import type { Commands } from "./application.ts";
 import {
   type Content,
   countLost,
@@ -15,9 +15,9 @@ import {
   type History,
   longestPauseMs,
   nowMs,
-} from "./history.js";
+} from "./history.ts";
 
-const APPLICATION = fileURLToPath(new URL("./application.js", import.meta.url));
+const APPLICATION = fileURLToPath(new URL("./application.ts", import.meta.url));
 /** The time from one node's readiness to the next node's stop. */
 const SETTLE_MS = 1_000;
 const CONVERGENCE_MS_MAX = 60_000;

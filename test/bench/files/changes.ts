@@ -4,10 +4,10 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
-import { stopAll } from "../application/example.js";
-import { waitFor } from "../support/processes.js";
-import type { Figures } from "../support/report.js";
-import { activeOf, bytesIn, createMembers, type Member, type MemberOptions } from "./members.js";
+import { stopAll } from "../application/example.ts";
+import { waitFor } from "../support/processes.ts";
+import type { Figures } from "../support/report.ts";
+import { activeOf, bytesIn, createMembers, type Member, type MemberOptions } from "./members.ts";
 
 const MB = 1_000_000;
 const DATABASE_MB = Number(process.env.BENCH_MB ?? 200);

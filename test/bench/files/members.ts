@@ -11,9 +11,9 @@ import {
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { send, startApplication, stop } from "../application/example.js";
-import { benchCluster, type Environment } from "../support/processes.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { send, startApplication, stop } from "../application/example.ts";
+import { benchCluster, type Environment } from "../support/processes.ts";
 
 const START_MS_MAX = 900_000;
 const APPLICATION = `const db = require("better-sqlite3")("app.db");

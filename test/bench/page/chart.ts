@@ -1,4 +1,4 @@
-import { rounded } from "./saved.js";
+import { rounded } from "./saved.ts";
 
 export interface Bar {
   readonly label: string;

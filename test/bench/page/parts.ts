@@ -1,5 +1,5 @@
 /** The measurements of docs/benchmarks.md: the commands that it prints, and `page-measure` runs. */
-import { sh } from "../../../pkg/base/shell.js";
+import { sh } from "../../../pkg/base/shell.ts";
 
 export const RESULTS = "test/bench/results";
 export const PEOPLE = 100_000;

@@ -1,7 +1,7 @@
 import { existsSync, readFileSync } from "node:fs";
 import path from "node:path";
-import type { Figures } from "../support/report.js";
-import { commandOf, PARTS, type Part, SOAK } from "./parts.js";
+import type { Figures } from "../support/report.ts";
+import { commandOf, PARTS, type Part, SOAK } from "./parts.ts";
 
 /** A file that `saveResults` wrote. */
 interface ResultFile {

@@ -1,8 +1,8 @@
 /** The generated blocks of docs/benchmarks.md, by the name in their opening comment. */
-import { WORK } from "../support/transaction-work.js";
-import type { Bar } from "./chart.js";
-import { commandOf, FILES, PEOPLE, SOAK } from "./parts.js";
-import { type ReadSaved, rounded, type Saved } from "./saved.js";
+import { WORK } from "../support/transaction-work.ts";
+import type { Bar } from "./chart.ts";
+import { commandOf, FILES, PEOPLE, SOAK } from "./parts.ts";
+import { type ReadSaved, rounded, type Saved } from "./saved.ts";
 
 type Cells = readonly (string | number)[];
 

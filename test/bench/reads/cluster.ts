@@ -8,9 +8,9 @@ import {
   loopbackAddresses,
   nodeEnvironment,
   numberedIds,
-} from "../../../cmd/testing/launcher/index.js";
-import type { Load } from "./load.js";
-import type { Handlers } from "./member.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import type { Load } from "./load.ts";
+import type { Handlers } from "./member.ts";
 
 export class Member {
   readonly #checkout: string;
@@ -24,7 +24,7 @@ export class Member {
 
   /** Resolves when the node has served a linearizable read. */
   async start(): Promise<void> {
-    this.#child = fork(new URL("./member.js", import.meta.url), [this.#checkout], {
+    this.#child = fork(new URL("./member.ts", import.meta.url), [this.#checkout], {
       env: this.#env,
     });
     this.#child.on("exit", (code) => {

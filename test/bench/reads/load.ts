@@ -1,5 +1,5 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
-import { median } from "../support/report.js";
+import { median } from "../support/report.ts";
 
 const ROWS = 10_000;
 export const SCHEMA = `CREATE TABLE items (id INTEGER PRIMARY KEY, n INTEGER, value TEXT);

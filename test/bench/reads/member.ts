@@ -3,8 +3,8 @@ import { scrypt } from "node:crypto";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
-import type * as Sqlite from "../../../pkg/api/sqlite.js";
-import { type Load, nextId, POINT, runLoad, SCHEMA } from "./load.js";
+import type * as Sqlite from "../../../pkg/api/sqlite.ts";
+import { type Load, nextId, POINT, runLoad, SCHEMA } from "./load.ts";
 
 const BURST_HASHES = 200;
 

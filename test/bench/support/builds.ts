@@ -7,9 +7,9 @@
  */
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import type * as Library from "../../../pkg/api/index.js";
-import type * as Storage from "../../../pkg/api/storage.js";
-import { median, type Row } from "./report.js";
+import type * as Library from "../../../pkg/api/index.ts";
+import type * as Storage from "../../../pkg/api/storage.ts";
+import { median, type Row } from "./report.ts";
 
 export interface Build {
   readonly name: "current" | "baseline";

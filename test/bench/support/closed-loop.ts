@@ -1,4 +1,4 @@
-import { cpuSampler, median, percentile, type Row } from "./report.js";
+import { cpuSampler, median, percentile, type Row } from "./report.ts";
 
 export interface Measured {
   readonly opsPerSecond: number;

@@ -1,7 +1,7 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { waitFor } from "./processes.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { waitFor } from "./processes.ts";
 
 /** Three etcd members on loopback with default timeouts, for comparison in the same run. */
 export interface EtcdCluster {

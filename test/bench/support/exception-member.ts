@@ -1,7 +1,7 @@
 /** A node of the benchmark `exceptions`. The one that gets a `Load` as its argument generates it. */
 import { resolve } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Position } from "../../../pkg/base/index.js";
+import type { Position } from "../../../pkg/base/index.ts";
 
 export interface Load {
   readonly records: number;
@@ -24,7 +24,7 @@ const WRITE_EVERY_MS = 10;
 const WRITES_PER_EXCEPTION = 500;
 const FILL_BATCH = 10_000;
 
-const library: typeof import("../../../pkg/api/index.js") = await import(
+const library: typeof import("../../../pkg/api/index.ts") = await import(
   resolve("dist/lib/index.js")
 );
 const definition = library.defineStateMachine({

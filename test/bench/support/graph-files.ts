@@ -1,6 +1,6 @@
 import { appendFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { generateGraph } from "./query-dataset.js";
+import { generateGraph } from "./query-dataset.ts";
 
 const SLICE_ROWS = 50_000;
 

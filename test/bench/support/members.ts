@@ -5,14 +5,14 @@ import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { fileURLToPath } from "node:url";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { type Measured, SECONDS } from "./closed-loop.js";
-import { cpuSeconds } from "./processes.js";
-import type { Deployment, Subject } from "./rounds.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { type Measured, SECONDS } from "./closed-loop.ts";
+import { cpuSeconds } from "./processes.ts";
+import type { Deployment, Subject } from "./rounds.ts";
 
 const VALUE_BYTES = 256;
 const LEADER_POLLS_MAX = 150;
-const MEMBER = fileURLToPath(new URL("./replicator-member.js", import.meta.url));
+const MEMBER = fileURLToPath(new URL("./replicator-member.ts", import.meta.url));
 
 interface Member {
   readonly child: ChildProcess;

@@ -1,5 +1,5 @@
-import { type Measured, SECONDS } from "./closed-loop.js";
-import { cpuSampler, percentile } from "./report.js";
+import { type Measured, SECONDS } from "./closed-loop.ts";
+import { cpuSampler, percentile } from "./report.ts";
 
 const WARM_UP_MS = 700;
 const TICK_MS = 1;

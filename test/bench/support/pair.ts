@@ -1,14 +1,14 @@
 import { mkdirSync } from "node:fs";
-import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.js";
-import { databaseFile } from "../../../pkg/data-dir/layout.js";
-import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.js";
+import { createReplicator, loadConfig, type Replicator } from "../../../pkg/api/index.ts";
+import { databaseFile } from "../../../pkg/data-dir/layout.ts";
+import { encodeOperations, openSqliteStorage } from "../../../pkg/storage/index.ts";
 import {
   benchCluster,
   type Environment,
   type LocalCluster,
   type Server,
   waitFor,
-} from "./processes.js";
+} from "./processes.ts";
 
 /** A node embedded in this process. The load generator shares its main thread. */
 export interface Library {

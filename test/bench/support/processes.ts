@@ -8,13 +8,12 @@ import {
   type Server,
   spawnServer,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
+} from "../../../cmd/testing/launcher/index.ts";
 
 export type { Environment, LocalCluster, Server };
 
-/** Benchmarks run from `dist/bench`, next to the bundled server. */
 export const NORNICD = {
-  program: fileURLToPath(new URL("../../../../cmd/nornicd/main.js", import.meta.url)),
+  program: fileURLToPath(new URL("../../../dist/cmd/nornicd/main.js", import.meta.url)),
   stderr: "inherit",
 } as const;
 const QUIET = { NORNICDB_LOG_LEVEL: "error" };

@@ -1,7 +1,7 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { createRequire } from "node:module";
 import path from "node:path";
-import type { SocialGraph } from "./query-dataset.js";
+import type { SocialGraph } from "./query-dataset.ts";
 
 export type Row = Readonly<Record<string, unknown>>;
 type Query = (text: string, parameters?: Row) => Promise<readonly Row[]>;

@@ -2,10 +2,10 @@
 import { mkdirSync, readdirSync, statSync, writeSync } from "node:fs";
 import path from "node:path";
 import { setImmediate } from "node:timers/promises";
-import { generateGraph, seededRandom } from "./query-dataset.js";
-import { type Engine, type EngineSpec, openEngine, type Row } from "./query-engines.js";
-import type { Statement } from "./query-statements.js";
-import { median } from "./report.js";
+import { generateGraph, seededRandom } from "./query-dataset.ts";
+import { type Engine, type EngineSpec, openEngine, type Row } from "./query-engines.ts";
+import type { Statement } from "./query-statements.ts";
+import { median } from "./report.ts";
 
 export interface Job {
   readonly engine: EngineSpec;

@@ -1,6 +1,6 @@
-import type { Measurement } from "./query-process.js";
-import { GROUPS, type Statement } from "./query-statements.js";
-import type { Figures } from "./report.js";
+import type { Measurement } from "./query-process.ts";
+import { GROUPS, type Statement } from "./query-statements.ts";
+import type { Figures } from "./report.ts";
 
 export interface EngineResult {
   readonly engine: string;

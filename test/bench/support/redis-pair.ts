@@ -1,11 +1,11 @@
 import { type ChildProcess, spawn, spawnSync } from "node:child_process";
 import { mkdirSync } from "node:fs";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { closedLoop, type Measured } from "./closed-loop.js";
-import { cpuSeconds, waitFor } from "./processes.js";
-import { RedisLoad } from "./redis-load.js";
-import type { Deployment } from "./rounds.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { closedLoop, type Measured } from "./closed-loop.ts";
+import { cpuSeconds, waitFor } from "./processes.ts";
+import { RedisLoad } from "./redis-load.ts";
+import type { Deployment } from "./rounds.ts";
 
 const VALUE = "v".repeat(256);
 const KEYS = 100_000;

@@ -1,6 +1,6 @@
-import { openRegionStorage } from "../../../pkg/storage/index.js";
-import { DEFAULT_LOAD, type Library, openLibrary } from "./pair.js";
-import { benchCluster, type Environment, type LocalCluster } from "./processes.js";
+import { openRegionStorage } from "../../../pkg/storage/index.ts";
+import { DEFAULT_LOAD, type Library, openLibrary } from "./pair.ts";
+import { benchCluster, type Environment, type LocalCluster } from "./processes.ts";
 
 /** Two regions of one node each. Benchmarks run `eu` in this process and launch `us`. */
 export function regionPair(directory: string): Promise<LocalCluster> {

@@ -5,9 +5,9 @@
 import { resolve } from "node:path";
 import { createInterface } from "node:readline";
 import { pathToFileURL } from "node:url";
-import type * as Library from "../../../pkg/api/index.js";
-import type * as Storage from "../../../pkg/api/storage.js";
-import { percentile } from "./report.js";
+import type * as Library from "../../../pkg/api/index.ts";
+import type * as Storage from "../../../pkg/api/storage.ts";
+import { percentile } from "./report.ts";
 
 /** Large values have fewer keys, so that the state has the same size. */
 const STATE_BYTES = 100_000 * 256;

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { interleave, type Measured, SECONDS, withRatios } from "./closed-loop.js";
-import type { Row } from "./report.js";
+import { interleave, type Measured, SECONDS, withRatios } from "./closed-loop.ts";
+import type { Row } from "./report.ts";
 
 /** The JIT compiler optimizes by call counts, so the warm-up counts writes and not seconds. */
 const WARM_UP = [

@@ -5,9 +5,9 @@ import { setImmediate as nextTurn } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
-import { keyValue } from "../../../examples/key-value/key-value.js";
-import { closedLoop, type Measured } from "./closed-loop.js";
-import { cpuSampler } from "./report.js";
+import { keyValue } from "../../../examples/key-value/key-value.ts";
+import { closedLoop, type Measured } from "./closed-loop.ts";
+import { cpuSampler } from "./report.ts";
 
 const KEYS = 10_000;
 const READS_PER_TURN = 1_000;
@@ -41,7 +41,7 @@ async function reads(read: () => unknown): Promise<Measured> {
 }
 
 async function sqliteCases(): Promise<Cases> {
-  const { openSqlite }: typeof import("../../../pkg/api/sqlite.js") = await built("sqlite");
+  const { openSqlite }: typeof import("../../../pkg/api/sqlite.ts") = await built("sqlite");
   const db = await openSqlite({ env, migrations: [SCHEMA] });
   await db.ready();
   const plain = new Database(path.join(`${env.NORNICDB_DATA_DIR}`, "plain.db"));
@@ -88,7 +88,7 @@ async function driverCases(): Promise<Cases> {
 }
 
 async function keyValueCases(): Promise<Cases> {
-  const { openStateMachine }: typeof import("../../../pkg/api/index.js") = await built("index");
+  const { openStateMachine }: typeof import("../../../pkg/api/index.ts") = await built("index");
   const store = await openStateMachine(keyValue, { env });
   await store.replicator.waitForLeader(60_000);
   return {

@@ -4,8 +4,8 @@ import path from "node:path";
 import { promisify } from "node:util";
 import neo4j from "neo4j-driver";
 import pg from "pg";
-import { postgresProgram } from "../../harness/peers/postgres-process.js";
-import { HttpLoad } from "./http-load.js";
+import { postgresProgram } from "../../harness/peers/postgres-process.ts";
+import { HttpLoad } from "./http-load.ts";
 
 export const CLIENTS = 16;
 export const KEYS = 20_000;

@@ -8,7 +8,7 @@ import { createRequire } from "node:module";
 import { setImmediate as nextTurn } from "node:timers/promises";
 import type Database from "better-sqlite3";
 import type pg from "pg";
-import { ROWS, type Step, WORK } from "./transaction-work.js";
+import { ROWS, type Step, WORK } from "./transaction-work.ts";
 
 const require = createRequire(import.meta.url);
 const target = process.argv[2] as string;

@@ -1,4 +1,4 @@
-import type { AcknowledgedWrite } from "./clients.js";
+import type { AcknowledgedWrite } from "./clients.ts";
 
 interface EpochWrites {
   /** Request ids by log index. */

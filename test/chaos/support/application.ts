@@ -1,5 +1,5 @@
 import neo4j, { type Driver, type ManagedTransaction, type Session } from "neo4j-driver";
-import type { ChaosCluster, RaftNode } from "./raft-cluster.js";
+import type { ChaosCluster, RaftNode } from "./raft-cluster.ts";
 
 /** Enables Bolt on every node, at an address that stays the same across restarts. */
 export const BOLT = { NORNICDB_BOLT_ENABLED: "true" };

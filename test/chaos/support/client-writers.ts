@@ -4,12 +4,12 @@ import { execFileSync } from "node:child_process";
 import { mkdirSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import { type Server, spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { testDirectory } from "../../harness/access.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { spawnLabProxy } from "../../harness/peers/lab-proxies.js";
-import { type DocumentedClient, INSTALLED_PACKAGES } from "./documented-clients.js";
-import type { NetworkLab } from "./network-lab.js";
+import { type Server, spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { spawnLabProxy } from "../../harness/peers/lab-proxies.ts";
+import { type DocumentedClient, INSTALLED_PACKAGES } from "./documented-clients.ts";
+import type { NetworkLab } from "./network-lab.ts";
 
 interface Call {
   readonly name: string;

@@ -1,12 +1,12 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
 import {
   type CheckReport,
   checkLinearizability,
   checkPresence,
   HistoryRecorder,
   type PresenceReport,
-} from "../../support/linearizability/index.js";
+} from "../../support/linearizability/index.ts";
 import {
   type Receipt,
   readNodes,
@@ -15,8 +15,8 @@ import {
   sendWrite,
   type WriteReply,
   type WriteRequest,
-} from "./http-calls.js";
-import type { RaftNode } from "./raft-cluster.js";
+} from "./http-calls.ts";
+import type { RaftNode } from "./raft-cluster.ts";
 
 const PAUSE_MS = 10;
 const ATTEMPTS_MAX = 8;

@@ -2,7 +2,7 @@
 
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { ROOT } from "../../harness/nornicd.js";
+import { ROOT } from "../../harness/nornicd.ts";
 
 const PAGE = "docs/guides/failover.md";
 const ORMS = "docs/guides/orms.md";

@@ -11,9 +11,9 @@ import {
   parseTemporal,
   type Value,
   type ValueMap,
-} from "../../../pkg/storage/values/index.js";
-import type { ScenarioGraph } from "../../support/cypher/tck-scenarios.js";
-import { canonical } from "../../support/cypher/tck-values.js";
+} from "../../../pkg/storage/values/index.ts";
+import type { ScenarioGraph } from "../../support/cypher/tck-scenarios.ts";
+import { canonical } from "../../support/cypher/tck-values.ts";
 
 /** Empties the server's graph and adapts the Neo4j driver to the TCK runner. */
 export async function graphOf(driver: Driver): Promise<ScenarioGraph> {

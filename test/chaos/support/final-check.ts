@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Clients } from "./clients.js";
-import type { ChaosCluster, JsonResponse, RaftNode } from "./raft-cluster.js";
+import type { Clients } from "./clients.ts";
+import type { ChaosCluster, JsonResponse, RaftNode } from "./raft-cluster.ts";
 
 const TRIES_MAX = 20;
 const TRY_MS = 250;

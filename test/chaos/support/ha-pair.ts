@@ -1,16 +1,16 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import type { TestContext } from "vitest";
-import { EtcdProcess } from "../../harness/peers/etcd-process.js";
-import { skipUnless } from "../../harness/prerequisites.js";
-import { LabEtcd } from "./lab-etcd.js";
-import type { NetworkLab } from "./network-lab.js";
+import { EtcdProcess } from "../../harness/peers/etcd-process.ts";
+import { skipUnless } from "../../harness/prerequisites.ts";
+import { LabEtcd } from "./lab-etcd.ts";
+import type { NetworkLab } from "./network-lab.ts";
 import {
   ChaosCluster,
   createNodes,
   type NodeHealth,
   type Nodes,
   type RaftNode,
-} from "./raft-cluster.js";
+} from "./raft-cluster.ts";
 
 export type ArbiterKind = "peer" | "witness" | "etcd";
 export type SyncMode = "async" | "semi_sync" | "sync";

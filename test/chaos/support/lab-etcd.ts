@@ -4,9 +4,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { Pool } from "undici";
-import { realTime } from "../../harness/real-time.js";
-import type { ArbiterProcess } from "./ha-pair.js";
-import type { LabHost, NetworkLab } from "./network-lab.js";
+import { realTime } from "../../harness/real-time.ts";
+import type { ArbiterProcess } from "./ha-pair.ts";
+import type { LabHost, NetworkLab } from "./network-lab.ts";
 
 const CLIENT_PORT = 2379;
 

@@ -1,12 +1,12 @@
 /** Members under `run` in each mode, each in a network namespace of its own. */
 
 import { onTestFinished } from "vitest";
-import { nodeEnvironment, type Topology } from "../../../cmd/testing/launcher/index.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { Machine, POLLS } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { NetworkLab } from "./network-lab.js";
+import { nodeEnvironment, type Topology } from "../../../cmd/testing/launcher/index.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { Machine, POLLS } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { NetworkLab } from "./network-lab.ts";
 
 export const LAYOUTS: Record<
   string,

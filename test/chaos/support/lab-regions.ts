@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { NetworkLab } from "./network-lab.js";
+import { NetworkLab } from "./network-lab.ts";
 import {
   ChaosCluster,
   createNodes,
@@ -7,7 +7,7 @@ import {
   type NodeHealth,
   type Nodes,
   type RaftNode,
-} from "./raft-cluster.js";
+} from "./raft-cluster.ts";
 
 const REGIONS = { eu: ["n1", "n2", "n3"], us: ["n4", "n5", "n6"] };
 /** Polling shares the CPU with the catch-up that is being timed, so it is infrequent. */

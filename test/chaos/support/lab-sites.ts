@@ -1,14 +1,14 @@
 import { execFile } from "node:child_process";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
-import { type LabHost, NetworkLab } from "./network-lab.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
+import { type LabHost, NetworkLab } from "./network-lab.ts";
 import {
   ChaosCluster,
   createNodes,
   type NodeHealth,
   type Nodes,
   type RaftNode,
-} from "./raft-cluster.js";
+} from "./raft-cluster.ts";
 
 const POLLS_MAX = 1_200;
 

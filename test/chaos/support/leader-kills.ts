@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import type { Clients } from "./clients.js";
-import type { ChaosCluster } from "./raft-cluster.js";
+import type { Clients } from "./clients.ts";
+import type { ChaosCluster } from "./raft-cluster.ts";
 
 const SETTLE_MS = 700;
 

@@ -5,9 +5,9 @@ import {
   connectSql,
   isRetryable,
   type QueryPorts,
-} from "../../harness/query-clients.js";
-import { seededRandom } from "../../support/index.js";
-import type { ListOperation, ListTransaction } from "../../support/serializability/list-append.js";
+} from "../../harness/query-clients.ts";
+import { seededRandom } from "../../support/index.ts";
+import type { ListOperation, ListTransaction } from "../../support/serializability/list-append.ts";
 
 /** One client's access to a set of lists, in one query language. */
 export interface ListConnection {

@@ -10,10 +10,10 @@ import {
   loopbackAddresses,
   nodeEnvironment,
   spawnServer,
-} from "../../../cmd/testing/launcher/index.js";
-import { logTail } from "../../harness/node-logs.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { logTail } from "../../harness/node-logs.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
 
 export type MembersMode = "raft" | "ha_standby";
 

@@ -1,6 +1,6 @@
 import { existsSync, mkdirSync, readFileSync, rmdirSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { until } from "../../harness/until.js";
+import { until } from "../../harness/until.ts";
 
 export interface MemoryCgroup {
   /** A command prefix that runs a program in the cgroup. */

@@ -1,10 +1,10 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { Acknowledgements } from "./acknowledgements.js";
-import type { AcknowledgedWrite, Clients } from "./clients.js";
-import type { ChaosPair, SyncMode } from "./ha-pair.js";
-import { spread } from "./leader-kills.js";
-import type { RaftNode } from "./raft-cluster.js";
-import { salvagedOn } from "./salvaged.js";
+import { Acknowledgements } from "./acknowledgements.ts";
+import type { AcknowledgedWrite, Clients } from "./clients.ts";
+import type { ChaosPair, SyncMode } from "./ha-pair.ts";
+import { spread } from "./leader-kills.ts";
+import type { RaftNode } from "./raft-cluster.ts";
+import { salvagedOn } from "./salvaged.ts";
 
 const SETTLE_MS = 300;
 

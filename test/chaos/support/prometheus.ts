@@ -4,9 +4,9 @@ import { copyFileSync, mkdirSync, renameSync, writeFileSync } from "node:fs";
 import { availableParallelism, loadavg } from "node:os";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { ROOT } from "../../harness/nornicd.ts";
 
 const RULES = path.join(ROOT, "examples/monitoring/nornicdb.rules.yml");
 const POLL_MS = 500;

@@ -13,9 +13,9 @@ import {
   numberedIds,
   type Server,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import type { NetworkLab } from "./network-lab.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import type { NetworkLab } from "./network-lab.ts";
 
 /** The fields that tests use from the `replication` object of `/health`. */
 export interface NodeHealth {

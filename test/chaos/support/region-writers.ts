@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { sendWrite } from "./http-calls.js";
-import type { LabRegion } from "./lab-regions.js";
+import { sendWrite } from "./http-calls.ts";
+import type { LabRegion } from "./lab-regions.ts";
 
 const RETRY_MS = 10;
 /** One write in this many goes to a key that the other region also writes. */

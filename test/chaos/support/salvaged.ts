@@ -1,7 +1,7 @@
 import path from "node:path";
-import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.js";
-import { nodeFileSystem, systemClock, systemTimers } from "../../../pkg/runtime/node/index.js";
-import type { RaftNode } from "./raft-cluster.js";
+import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.ts";
+import { nodeFileSystem, systemClock, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import type { RaftNode } from "./raft-cluster.ts";
 
 /** The request ids of all writes in the salvage files of these nodes. */
 export function salvagedOn(nodes: readonly RaftNode[]): ReadonlySet<string> {

@@ -1,7 +1,7 @@
 import { randomUUID } from "node:crypto";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import type { JsonResponse, RaftNode } from "./raft-cluster.js";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import type { JsonResponse, RaftNode } from "./raft-cluster.ts";
 
 const KEYS_PER_CLIENT = 50;
 const REQUEST_TIMEOUT_MS = 5_000;

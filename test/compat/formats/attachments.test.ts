@@ -1,14 +1,14 @@
 import { inflateRawSync } from "node:zlib";
 import { expect, it, onTestFinished } from "vitest";
-import { selectColumn, withConnection } from "../../../pkg/sqlite/file/connection.js";
-import { decodeCommand, isCall } from "../../../pkg/sqlite/format/command.js";
-import { EXECUTED_COMMAND } from "../../../pkg/sqlite/format/execution.js";
-import { copyParams, pack, unpack } from "../../../pkg/sqlite/values.js";
-import { splitTranscript, withParts } from "../../../pkg/sqlite/writer/transcript-parts.js";
-import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
-import { Entries } from "../../contract/entries.js";
-import { commandsOf, Replica } from "../../support/sqlite/replica.js";
-import { expectFixture } from "./fixture.js";
+import { selectColumn, withConnection } from "../../../pkg/sqlite/file/connection.ts";
+import { decodeCommand, isCall } from "../../../pkg/sqlite/format/command.ts";
+import { EXECUTED_COMMAND } from "../../../pkg/sqlite/format/execution.ts";
+import { copyParams, pack, unpack } from "../../../pkg/sqlite/values.ts";
+import { splitTranscript, withParts } from "../../../pkg/sqlite/writer/transcript-parts.ts";
+import { decodeEntry } from "../../../pkg/state-machine/decode-entry.ts";
+import { Entries } from "../../contract/entries.ts";
+import { commandsOf, Replica } from "../../support/sqlite/replica.ts";
+import { expectFixture } from "./fixture.ts";
 
 const { command, sqlCommand } = commandsOf("3.53.2");
 const STATE = { lastInsertRowid: "0", changes: 0, toggled: [] };

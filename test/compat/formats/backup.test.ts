@@ -2,11 +2,11 @@ import { existsSync, mkdtempDisposableSync, readFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { EncryptionRecord } from "../../../pkg/backup/archive/encryption-record.js";
-import { packEntries } from "../../../pkg/backup/entry-codec.js";
-import { encodeIdentity, FIRST_TENURE, type Identity } from "../../../pkg/backup/identity.js";
-import { Repository } from "../../../pkg/backup/index.js";
-import { readManifest, writeManifest } from "../../../pkg/backup/manifest.js";
+import { EncryptionRecord } from "../../../pkg/backup/archive/encryption-record.ts";
+import { packEntries } from "../../../pkg/backup/entry-codec.ts";
+import { encodeIdentity, FIRST_TENURE, type Identity } from "../../../pkg/backup/identity.ts";
+import { Repository } from "../../../pkg/backup/index.ts";
+import { readManifest, writeManifest } from "../../../pkg/backup/manifest.ts";
 import {
   contestName,
   identityName,
@@ -14,12 +14,12 @@ import {
   replacementName,
   segmentName,
   WRITER_NAME,
-} from "../../../pkg/backup/names.js";
-import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { seededRandom } from "../../support/index.js";
-import { expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/backup/names.ts";
+import { toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import { nodeFileSystem } from "../../../pkg/runtime/node/file-system.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { seededRandom } from "../../support/index.ts";
+import { expectFixture, readFixture } from "./fixture.ts";
 
 const ROOT = { id: "000001-9f2c41d7", start: 7, parent: undefined };
 const CHILD = { id: "000002-0badcafe", start: 7, parent: ROOT.id };

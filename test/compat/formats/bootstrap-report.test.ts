@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import type { NodeId } from "../../../pkg/base/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
 import {
   type BootstrapReport,
   decodeBootstrapReport,
   encodeBootstrapReport,
-} from "../../../pkg/replication/raft/membership/bootstrap-report.js";
-import { expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/replication/raft/membership/bootstrap-report.ts";
+import { expectFixture, readFixture } from "./fixture.ts";
 
 const voters = [{ id: "n1" as NodeId, address: "n1:7688", disk: "d1" }];
 const none = { disk: "d1", initialVoters: null, firstMembership: null, survivors: [] };

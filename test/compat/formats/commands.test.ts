@@ -10,20 +10,20 @@ import {
   openRegionStorage,
   openSqliteStorage,
   type RegionSettings,
-} from "../../../pkg/api/storage.js";
-import type { RegionId } from "../../../pkg/base/index.js";
-import type { StateMachine } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
+} from "../../../pkg/api/storage.ts";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import type { StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
 import {
   decodeCommand,
   encodePackedOperations,
   encodeValidated,
-} from "../../../pkg/storage/graph/commands.js";
-import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.js";
-import { encodeRows } from "../../../pkg/storage/tables/row-command.js";
-import { Entries, type PlainCommand } from "../../contract/entries.js";
-import { type Cases, expectFixture } from "./fixture.js";
-import { openStateLog, readStored } from "./state-log.js";
+} from "../../../pkg/storage/graph/commands.ts";
+import { encodeCreations } from "../../../pkg/storage/graph/creation-batch.ts";
+import { encodeRows } from "../../../pkg/storage/tables/row-command.ts";
+import { Entries, type PlainCommand } from "../../contract/entries.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
+import { openStateLog, readStored } from "./state-log.ts";
 
 const [EU, US] = ["eu", "us"] as [RegionId, RegionId];
 const LEVEL = 3;

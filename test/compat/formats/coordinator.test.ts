@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.js";
-import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.js";
-import { Lease } from "../../../pkg/database/txn/locks/lease.js";
-import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.js";
-import { leaderLockService } from "../../../pkg/database/txn/locks/lock-service.js";
-import { VirtualTime } from "../../support/index.js";
-import { type Cases, expectFixture } from "./fixture.js";
+import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.ts";
+import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.ts";
+import { Lease } from "../../../pkg/database/txn/locks/lease.ts";
+import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.ts";
+import { leaderLockService } from "../../../pkg/database/txn/locks/lock-service.ts";
+import { VirtualTime } from "../../support/index.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
 
 it("requests to the coordinator, its responses and commit claims keep their bytes", async () => {
   const time = new VirtualTime();

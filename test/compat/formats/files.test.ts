@@ -1,27 +1,27 @@
 import { expect, it } from "vitest";
-import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
-import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.js";
-import { FailoverLog } from "../../../pkg/replication/failover-log.js";
-import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.js";
-import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.js";
-import { PromiseFile } from "../../../pkg/replication/peers/promise-file.js";
-import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.js";
+import { type NodeId, toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.ts";
+import { RecordFiles } from "../../../pkg/replication/arbiter/witness/record-files.ts";
+import { FailoverLog } from "../../../pkg/replication/failover-log.ts";
+import { FailoverPause } from "../../../pkg/replication/ha-standby/failover-pause.ts";
+import { InstallMarker } from "../../../pkg/replication/ha-standby/install-marker.ts";
+import { PromiseFile } from "../../../pkg/replication/peers/promise-file.ts";
+import { type Entry, encodeLevel } from "../../../pkg/replication/ports/index.ts";
 import {
   encodeMembership,
   type Membership,
-} from "../../../pkg/replication/raft/core/membership.js";
-import { MembersFile } from "../../../pkg/replication/raft/membership/members-file.js";
-import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.js";
-import { encodeSnapshot } from "../../../pkg/replication/snapshot/container.js";
-import { StagedFile } from "../../../pkg/replication/snapshot/staged-file.js";
-import type { Marker } from "../../../pkg/replication/verification/core/messages.js";
-import { decodeMarker, encodeMarker } from "../../../pkg/replication/verification/wire.js";
-import { type FileSystem, noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { encodeCommand } from "../../../pkg/transport/codec/command.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
-import { type Cases, expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/replication/raft/core/membership.ts";
+import { MembersFile } from "../../../pkg/replication/raft/membership/members-file.ts";
+import { SalvageFiles } from "../../../pkg/replication/salvage/salvage-files.ts";
+import { encodeSnapshot } from "../../../pkg/replication/snapshot/container.ts";
+import { StagedFile } from "../../../pkg/replication/snapshot/staged-file.ts";
+import type { Marker } from "../../../pkg/replication/verification/core/messages.ts";
+import { decodeMarker, encodeMarker } from "../../../pkg/replication/verification/wire.ts";
+import { type FileSystem, noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { encodeCommand } from "../../../pkg/transport/codec/command.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../../support/index.ts";
+import { type Cases, expectFixture, readFixture } from "./fixture.ts";
 
 const [N1, N2, N3] = ["n1", "n2", "n3"] as [NodeId, NodeId, NodeId];
 const position = { index: toLogIndex(9), term: toTerm(3) };

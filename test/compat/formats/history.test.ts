@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { parseBookmark, toBookmark } from "../../../pkg/replication/bookmark.js";
-import { decodeReport, encodeReport } from "../../../pkg/replication/history/codec.js";
+import { parseBookmark, toBookmark } from "../../../pkg/replication/bookmark.ts";
+import { decodeReport, encodeReport } from "../../../pkg/replication/history/codec.ts";
 import {
   readHistoryFile,
   writeHistoryFile,
-} from "../../../pkg/replication/history/history-file.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
-import { expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/replication/history/history-file.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../../support/index.ts";
+import { expectFixture, readFixture } from "./fixture.ts";
 
 const id = "0123456789abcdef";
 const history = {

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { decodeBaton, encodeBaton } from "../../../pkg/hrana/baton-format.js";
-import { RequestIds } from "../../../pkg/hrana/request-ids.js";
-import { withConnection } from "../../../pkg/sqlite/file/connection.js";
-import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
-import { Entries } from "../../contract/entries.js";
-import { commandsOf, Replica } from "../../support/sqlite/replica.js";
-import { expectFixture } from "./fixture.js";
+import { decodeBaton, encodeBaton } from "../../../pkg/hrana/baton-format.ts";
+import { RequestIds } from "../../../pkg/hrana/request-ids.ts";
+import { withConnection } from "../../../pkg/sqlite/file/connection.ts";
+import { readMetadata } from "../../../pkg/sqlite/file/metadata.ts";
+import { Entries } from "../../contract/entries.ts";
+import { commandsOf, Replica } from "../../support/sqlite/replica.ts";
+import { expectFixture } from "./fixture.ts";
 
 // A command contains the version of SQLite, so the fixture needs a fixed one.
 const { command } = commandsOf("3.53.2");

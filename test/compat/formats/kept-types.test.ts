@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { openSqliteStorage } from "../../../pkg/api/storage.js";
-import { encodePackedOperations, encodeValidated } from "../../../pkg/storage/graph/commands.js";
-import { expectFixture } from "./fixture.js";
-import { openStateLog, readStored } from "./state-log.js";
+import { openSqliteStorage } from "../../../pkg/api/storage.ts";
+import { encodePackedOperations, encodeValidated } from "../../../pkg/storage/graph/commands.ts";
+import { expectFixture } from "./fixture.ts";
+import { openStateLog, readStored } from "./state-log.ts";
 
 const put = (properties) => [{ op: "put_node", id: "a", properties }];
 const TYPED = put({

@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import type { NodeId } from "../../../pkg/base/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
 import {
   decodeMembership,
   encodeMembership,
   type Member,
   type Placement,
-} from "../../../pkg/replication/raft/core/membership.js";
+} from "../../../pkg/replication/raft/core/membership.ts";
 
 const member = (id: string, placement: Placement): Member => ({
   ...placement,

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { encodeOperations, openRegionStorage } from "../../../pkg/api/storage.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { expectFixture } from "./fixture.js";
-import { openStateLog, readStored } from "./state-log.js";
+import { encodeOperations, openRegionStorage } from "../../../pkg/api/storage.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { expectFixture } from "./fixture.ts";
+import { openStateLog, readStored } from "./state-log.ts";
 
 it("from format level 14 on, a resolution with null removes the property", async () => {
   const { machine, apply, raiseLevel, path } = await openStateLog((path) =>

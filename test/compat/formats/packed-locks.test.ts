@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { listLocks, packKeys } from "../../../pkg/database/txn/locks/lock-modes.js";
+import { listLocks, packKeys } from "../../../pkg/database/txn/locks/lock-modes.ts";
 
 const LOCKS = '{"exclusive":["n:a"],"packed":{"prefix":"x:","suffixes":"1\\nb é","count":2}}';
 

@@ -1,71 +1,71 @@
 import { createHash, createHmac, subtle } from "node:crypto";
 import { expect, it } from "vitest";
-import { type NodeId, type RegionId, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { callAdminCommand, handleAdminCommand } from "../../../pkg/replication/admin/admin-rpc.js";
+import { type NodeId, type RegionId, toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import { callAdminCommand, handleAdminCommand } from "../../../pkg/replication/admin/admin-rpc.ts";
 import {
   requestMessage,
   responseMessage,
   toRequest,
   toResponse,
   type WitnessRequest,
-} from "../../../pkg/replication/arbiter/witness/messages.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
+} from "../../../pkg/replication/arbiter/witness/messages.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
 import {
   decodeForwardResponse,
   encodeForwardResponse,
   forwardedWrites,
   forwardMessage,
-} from "../../../pkg/replication/forwarding/forward-wire.js";
-import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.js";
+} from "../../../pkg/replication/forwarding/forward-wire.ts";
+import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.ts";
 import {
   toPeerMessage as encodeHaMessage,
   type HaSender,
   helloMessage,
   toHaMessage,
-} from "../../../pkg/replication/ha-standby/wire/index.js";
+} from "../../../pkg/replication/ha-standby/wire/index.ts";
 import type {
   ChangesMessage,
   ChangesResponse,
-} from "../../../pkg/replication/multi-region/core/messages.js";
+} from "../../../pkg/replication/multi-region/core/messages.ts";
 import {
   readChangesFrame,
   readResponseFrame,
   toChangesFrame,
   toResponseFrame,
-} from "../../../pkg/replication/multi-region/wire/index.js";
-import { EMPTY_ACK } from "../../../pkg/replication/peers/pending-requests.js";
-import { type Entry, MessageType, type PeerMessage } from "../../../pkg/replication/ports/index.js";
-import type { RaftMessage, VoteRefusal } from "../../../pkg/replication/raft/messages.js";
+} from "../../../pkg/replication/multi-region/wire/index.ts";
+import { EMPTY_ACK } from "../../../pkg/replication/peers/pending-requests.ts";
+import { type Entry, MessageType, type PeerMessage } from "../../../pkg/replication/ports/index.ts";
+import type { RaftMessage, VoteRefusal } from "../../../pkg/replication/raft/messages.ts";
 import {
   toPeerMessage as encodeRaftMessage,
   toRaftMessage,
-} from "../../../pkg/replication/raft/wire/index.js";
+} from "../../../pkg/replication/raft/wire/index.ts";
 import {
   REFUSALS,
   type SnapshotReply,
   type SnapshotRequest,
-} from "../../../pkg/replication/snapshot/core/messages.js";
+} from "../../../pkg/replication/snapshot/core/messages.ts";
 import {
   replyFromPeer as decodeSnapshotReply,
   requestFromPeer as decodeSnapshotRequest,
   replyToPeer as encodeSnapshotReply,
   requestToPeer as encodeSnapshotRequest,
-} from "../../../pkg/replication/snapshot/wire.js";
+} from "../../../pkg/replication/snapshot/wire.ts";
 import type {
   VerifyAnswers,
   VerifyQuery,
   VerifyRequest,
-} from "../../../pkg/replication/verification/core/messages.js";
+} from "../../../pkg/replication/verification/core/messages.ts";
 import {
   replyFromPeer as decodeVerifyReply,
   requestFromPeer as decodeVerifyRequest,
   replyToPeer as encodeVerifyReply,
   requestToPeer as encodeVerifyRequest,
-} from "../../../pkg/replication/verification/wire.js";
-import { FRAME_HEADER_BYTES } from "../../../pkg/transport/frame/frame-parser.js";
-import { decodeEnvelope, encodeFrame } from "../../../pkg/transport/index.js";
-import { SECRET, TransportSimulation } from "../../simulation/transport-simulation.js";
-import { type Cases, expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/replication/verification/wire.ts";
+import { FRAME_HEADER_BYTES } from "../../../pkg/transport/frame/frame-parser.ts";
+import { decodeEnvelope, encodeFrame } from "../../../pkg/transport/index.ts";
+import { SECRET, TransportSimulation } from "../../simulation/transport-simulation.ts";
+import { type Cases, expectFixture, readFixture } from "./fixture.ts";
 
 const [N1, N2] = ["n1", "n2"] as [NodeId, NodeId];
 const [EU, US] = ["eu", "us"] as [RegionId, RegionId];

@@ -9,11 +9,11 @@ import {
   openObjectCatalogue,
   openRegionStorage,
   openSqliteStorage,
-} from "../../../pkg/api/storage.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { writeSetTooLarge } from "../../../pkg/storage/graph/apply-operations.js";
-import { type Cases, expectFixture } from "./fixture.js";
-import { openStateLog } from "./state-log.js";
+} from "../../../pkg/api/storage.ts";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.ts";
+import { writeSetTooLarge } from "../../../pkg/storage/graph/apply-operations.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
+import { openStateLog } from "./state-log.ts";
 
 const [BATCH, ROWS, REGION] = [7, 9, 140];
 const MAX = Number.MAX_SAFE_INTEGER;

@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { openRegionStorage } from "../../../pkg/api/storage.js";
-import type { RegionId } from "../../../pkg/base/index.js";
-import { reportOf } from "../../../pkg/replication/multi-region/history/report.js";
-import type { RegionOperation } from "../../../pkg/replication/multi-region/index.js";
-import { readMetadata, toChangesFrame } from "../../../pkg/replication/multi-region/wire/index.js";
-import { FORK_MARK, type RegionInfo } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { type Cases, expectFixture } from "./fixture.js";
-import { openStateLog, readStored } from "./state-log.js";
+import { openRegionStorage } from "../../../pkg/api/storage.ts";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import { reportOf } from "../../../pkg/replication/multi-region/history/report.ts";
+import type { RegionOperation } from "../../../pkg/replication/multi-region/index.ts";
+import { readMetadata, toChangesFrame } from "../../../pkg/replication/multi-region/wire/index.ts";
+import { FORK_MARK, type RegionInfo } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
+import { openStateLog, readStored } from "./state-log.ts";
 
 const EU = "eu" as RegionId;
 const US = "us" as RegionId;

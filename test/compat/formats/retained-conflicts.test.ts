@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.js";
-import { encodeResolution } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { exchange, openRegions, type Region } from "../../simulation/regions-serial/region.js";
-import { type Cases, expectFixture } from "./fixture.js";
+import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.ts";
+import { encodeResolution } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { exchange, openRegions, type Region } from "../../simulation/regions-serial/region.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
 
 function open(level: number) {
   const regions = openRegions(2, "manual");

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import type { RowFormat } from "../../../pkg/database/session/index.js";
-import { allRows, openQueryFixture } from "../../support/query-fixture.js";
-import { openSqlFixture } from "../../support/sql/sql-fixture.js";
-import { type Cases, expectFixture } from "./fixture.js";
-import { readStored } from "./state-log.js";
+import type { RowFormat } from "../../../pkg/database/session/index.ts";
+import { allRows, openQueryFixture } from "../../support/query-fixture.ts";
+import { openSqlFixture } from "../../support/sql/sql-fixture.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
+import { readStored } from "./state-log.ts";
 
 /** A generated name or row key: a timestamp in base 36 and five random bytes. */
 const RANDOM_NAME = /[0-9a-z]{11}[0-9a-f]{10}(?![0-9a-z])/g;

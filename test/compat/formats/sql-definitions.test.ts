@@ -1,7 +1,7 @@
 import Sqlite from "better-sqlite3";
 import { it, onTestFinished } from "vitest";
-import { openSqlFixture } from "../../support/sql/sql-fixture.js";
-import { expectFixture } from "./fixture.js";
+import { openSqlFixture } from "../../support/sql/sql-fixture.ts";
+import { expectFixture } from "./fixture.ts";
 
 const TABLE = `CREATE TABLE t (id serial PRIMARY KEY, email text, parent int REFERENCES t ON DELETE RESTRICT)`;
 

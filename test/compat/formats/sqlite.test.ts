@@ -1,19 +1,19 @@
 import { crc32, inflateRawSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { selectAll, withConnection } from "../../../pkg/sqlite/file/connection.js";
-import { readMetadata } from "../../../pkg/sqlite/file/metadata.js";
-import { decodeCommand, setCallerZone } from "../../../pkg/sqlite/format/command.js";
-import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/format/execution.js";
-import { sumOf } from "../../../pkg/sqlite/format/file-digest.js";
-import { UTC } from "../../../pkg/sqlite/format/time-zone.js";
-import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.js";
-import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
-import { Entries, type PlainCommand } from "../../contract/entries.js";
-import { commandsOf, outcomeOf, Replica } from "../../support/sqlite/replica.js";
-import { contentOf } from "../../support/sqlite/workload.js";
-import { type Cases, expectFixture, readFixture } from "./fixture.js";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { selectAll, withConnection } from "../../../pkg/sqlite/file/connection.ts";
+import { readMetadata } from "../../../pkg/sqlite/file/metadata.ts";
+import { decodeCommand, setCallerZone } from "../../../pkg/sqlite/format/command.ts";
+import { EXECUTED_COMMAND, encodeExecution } from "../../../pkg/sqlite/format/execution.ts";
+import { sumOf } from "../../../pkg/sqlite/format/file-digest.ts";
+import { UTC } from "../../../pkg/sqlite/format/time-zone.ts";
+import { splitTranscript } from "../../../pkg/sqlite/writer/transcript-parts.ts";
+import { decodeEntry } from "../../../pkg/state-machine/decode-entry.ts";
+import { Entries, type PlainCommand } from "../../contract/entries.ts";
+import { commandsOf, outcomeOf, Replica } from "../../support/sqlite/replica.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
+import { type Cases, expectFixture, readFixture } from "./fixture.ts";
 
 // A command contains the version of SQLite, so the fixtures need a fixed one.
 const { command, sqlCommand } = commandsOf("3.53.2");

@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { onTestFinished } from "vitest";
-import type { ApplyResult, StateMachine } from "../../../pkg/replication/ports/index.js";
-import { Entries, type PlainCommand } from "../../contract/entries.js";
-import type { Cases } from "./fixture.js";
+import type { ApplyResult, StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { Entries, type PlainCommand } from "../../contract/entries.ts";
+import type { Cases } from "./fixture.ts";
 
 type Machine = Pick<StateMachine, "applyBatch" | "close">;
 

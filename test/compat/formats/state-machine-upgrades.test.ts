@@ -1,24 +1,24 @@
 import { expect, it } from "vitest";
-import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.js";
-import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { readIdentity } from "../../../pkg/data-dir/identity.js";
-import { encodeAbort, toAborted } from "../../../pkg/replication/abort/abort-entry.js";
-import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
-import { encodeHistory } from "../../../pkg/replication/history/codec.js";
-import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.js";
+import { encodeOutcomes, withOutcomes } from "../../../pkg/backup/entry-codec.ts";
+import { toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import { readIdentity } from "../../../pkg/data-dir/identity.ts";
+import { encodeAbort, toAborted } from "../../../pkg/replication/abort/abort-entry.ts";
+import { BoundFiles } from "../../../pkg/replication/abort/bound-files.ts";
+import { encodeHistory } from "../../../pkg/replication/history/codec.ts";
+import { OutcomeLog } from "../../../pkg/replication/outcomes/outcome-log.ts";
 import {
   decodeLevel,
   encodeLevel,
   type RaisedLevel,
-} from "../../../pkg/replication/ports/format-level.js";
-import { filesUnder } from "../../../pkg/replication/set-aside/inventory.js";
-import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.js";
-import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.js";
-import { readChunks, replaceFile } from "../../../pkg/runtime/files.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { withoutLongResults } from "../../../pkg/storage/sqlite/history-retention.js";
-import { SimDisk, seededRandom, VirtualTime } from "../../support/index.js";
-import { expectFixture, readFixture } from "./fixture.js";
+} from "../../../pkg/replication/ports/format-level.ts";
+import { filesUnder } from "../../../pkg/replication/set-aside/inventory.ts";
+import { ProgressFile } from "../../../pkg/replication/skip/apply-progress.ts";
+import { SkipList, skipOf } from "../../../pkg/replication/skip/skip-list.ts";
+import { readChunks, replaceFile } from "../../../pkg/runtime/files.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { withoutLongResults } from "../../../pkg/storage/sqlite/history-retention.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../../support/index.ts";
+import { expectFixture, readFixture } from "./fixture.ts";
 
 it("version entries, recorded outcomes and skips keep their bytes", async () => {
   const time = new VirtualTime();

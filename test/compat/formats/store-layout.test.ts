@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { gunzipSync, gzipSync } from "node:zlib";
 import { afterAll, expect, it } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { isValidContent } from "../../../pkg/replication/ports/index.js";
-import { openSqliteStorage } from "../../../pkg/storage/index.js";
-import { readStore } from "../../../pkg/storage/sqlite/connection.js";
-import { Entries } from "../../contract/entries.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { storeFormat, storeRows } from "../../support/store-rows.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { isValidContent } from "../../../pkg/replication/ports/index.ts";
+import { openSqliteStorage } from "../../../pkg/storage/index.ts";
+import { readStore } from "../../../pkg/storage/sqlite/connection.ts";
+import { Entries } from "../../contract/entries.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { storeFormat, storeRows } from "../../support/store-rows.ts";
 
 const FIXTURE = path.join(ROOT, "test/compat/released/formats/layout-2.db.gz");
 

@@ -1,20 +1,20 @@
 import { expect, it } from "vitest";
-import { createVerifier } from "../../../pkg/admin/auth/scram.js";
+import { createVerifier } from "../../../pkg/admin/auth/scram.ts";
 import {
   createMemoryStorage,
   openRegionStorage,
   openSqliteStorage,
-} from "../../../pkg/api/storage.js";
-import type { RegionId } from "../../../pkg/base/index.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { seededRandom } from "../../../pkg/simulation/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.js";
-import { encodeRows } from "../../../pkg/storage/tables/row-command.js";
-import { withUserGuards } from "../../../pkg/storage/users/user-guards.js";
-import { createUser } from "../../support/user-operations.js";
-import { type Cases, expectFixture } from "./fixture.js";
-import { openStateLog, readStored } from "./state-log.js";
+} from "../../../pkg/api/storage.ts";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.ts";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { encodeUserCommand, type UserOperation } from "../../../pkg/storage/index.ts";
+import { encodeRows } from "../../../pkg/storage/tables/row-command.ts";
+import { withUserGuards } from "../../../pkg/storage/users/user-guards.ts";
+import { createUser } from "../../support/user-operations.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
+import { openStateLog, readStored } from "./state-log.ts";
 
 const COMMANDS: Readonly<Record<string, readonly UserOperation[]>> = {
   create: [createUser("ann", ["backup", "read"]), createUser("bøb"), createUser("cat")],

@@ -1,7 +1,7 @@
 import { it } from "vitest";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import { exchange, openRegions, type Region } from "../../simulation/regions-serial/region.js";
-import { type Cases, expectFixture } from "./fixture.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import { exchange, openRegions, type Region } from "../../simulation/regions-serial/region.ts";
+import { type Cases, expectFixture } from "./fixture.ts";
 
 const STATEMENTS = {
   counter:

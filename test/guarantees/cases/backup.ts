@@ -2,12 +2,12 @@ import { cpSync, rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
-import { systemClock } from "../../../pkg/runtime/node/time.js";
-import { otherKinds } from "../drivers/index.js";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, RAFT_MODES, type Setup, THREADED } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
-import { addOperatorFiles, expectRefusal, restoredContent, writeOnce } from "../harness/steps.js";
+import { systemClock } from "../../../pkg/runtime/node/time.ts";
+import { otherKinds } from "../drivers/index.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, RAFT_MODES, type Setup, THREADED } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
+import { addOperatorFiles, expectRefusal, restoredContent, writeOnce } from "../harness/steps.ts";
 
 const BACKED_UP: Setup = {
   hasBackup: true,

@@ -1,12 +1,12 @@
 /** What libSQL clients can rely on when each request may reach another node. */
 
 import { expect } from "vitest";
-import { scaled } from "../../support/lane-sampling.js";
-import { execute, pipeline } from "../../support/sqlite/hrana.js";
-import { roundRobin } from "../../support/sqlite/round-robin.js";
-import type { Cluster } from "../harness/cluster.js";
-import type { Guarantee, Setup } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
+import { scaled } from "../../support/lane-sampling.ts";
+import { execute, pipeline } from "../../support/sqlite/hrana.ts";
+import { roundRobin } from "../../support/sqlite/round-robin.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import type { Guarantee, Setup } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
 
 export const WITH_HRANA: Setup = { settings: { NORNICDB_HRANA_ADDR: "127.0.0.1:0" } };
 

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
-import { expectRefusal } from "../harness/steps.js";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 export const errors: readonly Guarantee[] = [
   {

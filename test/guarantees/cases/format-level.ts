@@ -1,9 +1,9 @@
 import { expect } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { FormatInfo } from "../../../pkg/replication/ports/index.js";
-import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";
-import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
-import type { Guarantee } from "../harness/guarantee.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import type { FormatInfo } from "../../../pkg/replication/ports/index.ts";
+import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.ts";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.ts";
+import type { Guarantee } from "../harness/guarantee.ts";
 
 export const formatLevel: readonly Guarantee[] = [
   {

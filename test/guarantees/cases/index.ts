@@ -1,20 +1,20 @@
-import type { Guarantee } from "../harness/guarantee.js";
-import { backup } from "./backup.js";
-import { errors } from "./errors.js";
-import { formatLevel } from "./format-level.js";
-import { join } from "./join.js";
-import { lifecycle } from "./lifecycle.js";
-import { lowDisk } from "./low-disk.js";
-import { offline } from "./offline.js";
-import { options } from "./options.js";
-import { reads } from "./reads.js";
-import { redeployment } from "./redeployment.js";
-import { rejoin } from "./rejoin.js";
-import { requestIds } from "./request-ids.js";
-import { salvage } from "./salvage.js";
-import { secrets } from "./secrets.js";
-import { stall } from "./stall.js";
-import { verification } from "./verification.js";
+import type { Guarantee } from "../harness/guarantee.ts";
+import { backup } from "./backup.ts";
+import { errors } from "./errors.ts";
+import { formatLevel } from "./format-level.ts";
+import { join } from "./join.ts";
+import { lifecycle } from "./lifecycle.ts";
+import { lowDisk } from "./low-disk.ts";
+import { offline } from "./offline.ts";
+import { options } from "./options.ts";
+import { reads } from "./reads.ts";
+import { redeployment } from "./redeployment.ts";
+import { rejoin } from "./rejoin.ts";
+import { requestIds } from "./request-ids.ts";
+import { salvage } from "./salvage.ts";
+import { secrets } from "./secrets.ts";
+import { stall } from "./stall.ts";
+import { verification } from "./verification.ts";
 
 /** The guarantees by topic. */
 export const GUARANTEES: Readonly<Record<string, readonly Guarantee[]>> = {

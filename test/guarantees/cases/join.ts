@@ -1,16 +1,16 @@
 import { expect } from "vitest";
-import { storedKind } from "../../../pkg/data-dir/stored-kinds.js";
-import type { Driver } from "../drivers/driver.js";
-import { otherKinds } from "../drivers/index.js";
-import type { Cluster } from "../harness/cluster.js";
+import { storedKind } from "../../../pkg/data-dir/stored-kinds.ts";
+import type { Driver } from "../drivers/driver.ts";
+import { otherKinds } from "../drivers/index.ts";
+import type { Cluster } from "../harness/cluster.ts";
 import {
   type Guarantee,
   RAFT_MODES,
   REPLICATED_MODES,
   SINGLE_THREAD,
-} from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
-import { compactLogs, raftSettings, writeOnce } from "../harness/steps.js";
+} from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
+import { compactLogs, raftSettings, writeOnce } from "../harness/steps.ts";
 
 /** An empty node that asks to join a Raft group, or replaces a pair's standby. */
 async function applicant(cluster: Cluster, driver: Driver, member: TestNode): Promise<TestNode> {

@@ -1,12 +1,12 @@
 import { once } from "node:events";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import type { Leadership } from "../../../pkg/state-machine/leader-tasks.js";
-import { directoryHashes } from "../../harness/directory-hashes.js";
-import { otherKinds } from "../drivers/index.js";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
-import { TestNode } from "../harness/node.js";
-import { expectRefusal } from "../harness/steps.js";
+import type { Leadership } from "../../../pkg/state-machine/leader-tasks.ts";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
+import { otherKinds } from "../drivers/index.ts";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.ts";
+import { TestNode } from "../harness/node.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 export const lifecycle: readonly Guarantee[] = [
   {

@@ -1,9 +1,9 @@
 import { rmSync, writeFileSync } from "node:fs";
 import { expect } from "vitest";
-import { freeBytes } from "../../../pkg/runtime/node/index.js";
-import type { Cluster } from "../harness/cluster.js";
-import type { Guarantee } from "../harness/guarantee.js";
-import { expectRefusal } from "../harness/steps.js";
+import { freeBytes } from "../../../pkg/runtime/node/index.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import type { Guarantee } from "../harness/guarantee.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 /** Less than the default reserve of 16 MiB. */
 const FREE_BYTES = 12 * 2 ** 20;

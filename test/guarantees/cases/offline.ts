@@ -1,11 +1,11 @@
 import { existsSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { directoryHashes } from "../../harness/directory-hashes.js";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
-import { restoredContent } from "../harness/steps.js";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
+import { restoredContent } from "../harness/steps.ts";
 
 /** Stops a member that has every write, and requires that `inspect` changes none of its files. */
 async function inspectStopped(

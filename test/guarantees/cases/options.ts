@@ -1,8 +1,8 @@
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
-import { expectRefusal, writeOnce } from "../harness/steps.js";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, SINGLE_THREAD, THREADED } from "../harness/guarantee.ts";
+import { expectRefusal, writeOnce } from "../harness/steps.ts";
 
 async function snapshotWarnings(cluster: Cluster): Promise<readonly string[]> {
   const node = cluster.newNode({ NORNICDB_CLUSTER_RAFT_SNAPSHOT_RETAIN: "7" });

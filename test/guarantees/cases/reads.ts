@@ -1,14 +1,14 @@
 import { expect } from "vitest";
-import { repeated } from "../../support/lane-sampling.js";
-import type { Written } from "../drivers/driver.js";
+import { repeated } from "../../support/lane-sampling.ts";
+import type { Written } from "../drivers/driver.ts";
 import {
   type Guarantee,
   REPLICATED_MODES,
   type Setup,
   SINGLE_THREAD,
   THREADED,
-} from "../harness/guarantee.js";
-import { expectRefusal } from "../harness/steps.js";
+} from "../harness/guarantee.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 const BOOKMARK_FORMS: Readonly<Record<string, (write: Written, earlier: Written) => unknown>> = {
   response: ({ response }) => response,

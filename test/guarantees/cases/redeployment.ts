@@ -3,14 +3,14 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { expect } from "vitest";
-import type { Environment } from "../../harness/embedded-cluster.js";
-import { seededRandom } from "../../support/index.js";
-import { scaled } from "../../support/lane-sampling.js";
-import type { Content, Driver } from "../drivers/driver.js";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.js";
-import { TestNode } from "../harness/node.js";
-import { expectRefusal } from "../harness/steps.js";
+import type { Environment } from "../../harness/embedded-cluster.ts";
+import { seededRandom } from "../../support/index.ts";
+import { scaled } from "../../support/lane-sampling.ts";
+import type { Content, Driver } from "../drivers/driver.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.ts";
+import { TestNode } from "../harness/node.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 

@@ -1,8 +1,8 @@
 import { expect } from "vitest";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
-import { addOperatorFiles, compactLogs, restoredContent, writeOnce } from "../harness/steps.js";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
+import { addOperatorFiles, compactLogs, restoredContent, writeOnce } from "../harness/steps.ts";
 
 /** Requires exactly one set-aside item of this origin, runs `use` on its path and discards it. */
 async function withSetAside(

@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.js";
-import { compactLogs, expectRefusal, writeOnce } from "../harness/steps.js";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD, THREADED } from "../harness/guarantee.ts";
+import { compactLogs, expectRefusal, writeOnce } from "../harness/steps.ts";
 
 export const requestIds: readonly Guarantee[] = [
   {

@@ -1,11 +1,11 @@
 import { expect } from "vitest";
-import type { HaStandbyReplicator } from "../../../pkg/api/index.js";
-import { untilReplicating } from "../../harness/readiness.js";
-import { run } from "../../support/nornicctl.js";
-import type { Cluster } from "../harness/cluster.js";
-import type { Guarantee, Setup } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
-import { expectRefusal } from "../harness/steps.js";
+import type { HaStandbyReplicator } from "../../../pkg/api/index.ts";
+import { untilReplicating } from "../../harness/readiness.ts";
+import { run } from "../../support/nornicctl.ts";
+import type { Cluster } from "../harness/cluster.ts";
+import type { Guarantee, Setup } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
+import { expectRefusal } from "../harness/steps.ts";
 
 export const ASYNC_PAIR: Setup = { settings: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" } };
 

@@ -1,9 +1,9 @@
 import { rmSync, symlinkSync, writeFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { expect } from "vitest";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.js";
-import { raftSettings } from "../harness/steps.js";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { type Guarantee, SINGLE_THREAD } from "../harness/guarantee.ts";
+import { raftSettings } from "../harness/steps.ts";
 
 function presentedName(url: string, options: object): Promise<unknown> {
   return new Promise((resolve, reject) => {

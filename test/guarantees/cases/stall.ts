@@ -1,5 +1,5 @@
 import { expect, onTestFinished } from "vitest";
-import { type Guarantee, REPLICATED_MODES, type Setup } from "../harness/guarantee.js";
+import { type Guarantee, REPLICATED_MODES, type Setup } from "../harness/guarantee.ts";
 
 const SHORT_TIMEOUT: Setup = { settings: { NORNICDB_CLUSTER_APPLY_TIMEOUT: "1s" } };
 

@@ -1,7 +1,7 @@
 /** The guarantees of an application's transactions through the SQLite drivers. */
 
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Guarantee, REPLICATED_MODES, THREADED } from "../harness/guarantee.js";
+import { type Guarantee, REPLICATED_MODES, THREADED } from "../harness/guarantee.ts";
 
 const PUT = "REPLACE INTO items VALUES (?, ?)";
 

@@ -1,7 +1,7 @@
 import { expect } from "vitest";
-import type { Cluster } from "../harness/cluster.js";
-import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD } from "../harness/guarantee.js";
-import type { TestNode } from "../harness/node.js";
+import type { Cluster } from "../harness/cluster.ts";
+import { type Guarantee, REPLICATED_MODES, SINGLE_THREAD } from "../harness/guarantee.ts";
+import type { TestNode } from "../harness/node.ts";
 
 /** Enough to push every earlier snapshot out of the default retention. */
 const SNAPSHOTS = 3;

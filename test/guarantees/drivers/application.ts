@@ -1,8 +1,8 @@
-import { ownReport } from "../../../cmd/nornicctl/health-reports.js";
-import { freePorts, loopback } from "../../../cmd/testing/launcher/index.js";
-import { untilSucceeds } from "../../harness/until.js";
-import type { Driver, Unchecked } from "./driver.js";
-import { sqlite } from "./sqlite.js";
+import { ownReport } from "../../../cmd/nornicctl/health-reports.ts";
+import { freePorts, loopback } from "../../../cmd/testing/launcher/index.ts";
+import { untilSucceeds } from "../../harness/until.ts";
+import type { Driver, Unchecked } from "./driver.ts";
+import { sqlite } from "./sqlite.ts";
 
 const SCHEMA = "CREATE TABLE IF NOT EXISTS items (key TEXT PRIMARY KEY, value TEXT)";
 

@@ -1,7 +1,7 @@
-import { type ApplicationHandle, defineStateMachine, reject } from "../../../pkg/api/index.js";
-import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.js";
-import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.js";
-import { type Driver, stallApply } from "./driver.js";
+import { type ApplicationHandle, defineStateMachine, reject } from "../../../pkg/api/index.ts";
+import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.ts";
+import { DEFINED_KIND } from "../../../pkg/wiring/kinds/defined.ts";
+import { type Driver, stallApply } from "./driver.ts";
 
 type State = Map<string, string>;
 type Command =

@@ -1,9 +1,9 @@
 import Database from "better-sqlite3";
 import { expect, onTestFinished, vi } from "vitest";
-import type { AnyReplicator, Health, Receipt, StateMachine } from "../../../pkg/api/index.js";
-import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
+import type { AnyReplicator, Health, Receipt, StateMachine } from "../../../pkg/api/index.ts";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.ts";
 
-export type Library = typeof import("../../../pkg/api/index.js");
+export type Library = typeof import("../../../pkg/api/index.ts");
 
 /** Every driver stores a map of strings. */
 export type Content = Record<string, string>;

@@ -11,8 +11,8 @@ import {
   type Position,
   type SnapshotReader,
   type StateMachine,
-} from "../../../pkg/api/index.js";
-import type { Content } from "./driver.js";
+} from "../../../pkg/api/index.ts";
+import type { Content } from "./driver.ts";
 
 const SHARDS = 1_024;
 

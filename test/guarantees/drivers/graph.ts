@@ -1,10 +1,10 @@
 import path from "node:path";
-import type { Graph, PlainNode, ReplicatorHandle } from "../../../pkg/api/index.js";
-import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { Page } from "../../../pkg/storage/graph/graph.js";
-import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.js";
-import { type Content, type Driver, deleteRow, stallApply } from "./driver.js";
+import type { Graph, PlainNode, ReplicatorHandle } from "../../../pkg/api/index.ts";
+import { encodeCanonicalOperations as encode } from "../../../pkg/api/storage.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import type { Page } from "../../../pkg/storage/graph/graph.ts";
+import { SingleThreadStorage } from "../../../pkg/storage/sqlite/single-storage.ts";
+import { type Content, type Driver, deleteRow, stallApply } from "./driver.ts";
 
 interface Query {
   readonly limit: number;

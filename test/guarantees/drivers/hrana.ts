@@ -1,7 +1,7 @@
-import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
-import { roundRobin } from "../../support/sqlite/round-robin.js";
-import type { Driver } from "./driver.js";
-import { sqlite } from "./sqlite.js";
+import type { SqliteDatabase } from "../../../pkg/api/sqlite.ts";
+import { roundRobin } from "../../support/sqlite/round-robin.ts";
+import type { Driver } from "./driver.ts";
+import { sqlite } from "./sqlite.ts";
 
 /** Hrana has no receipts, so a repeated result marks a replay. */
 const tokens = new Set<unknown>();

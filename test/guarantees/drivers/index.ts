@@ -1,8 +1,8 @@
-import { defined } from "./defined.js";
-import type { Driver } from "./driver.js";
-import { graph, replicator } from "./graph.js";
-import { ledger, own } from "./own.js";
-import { sqlite } from "./sqlite.js";
+import { defined } from "./defined.ts";
+import type { Driver } from "./driver.ts";
+import { graph, replicator } from "./graph.ts";
+import { ledger, own } from "./own.ts";
+import { sqlite } from "./sqlite.ts";
 
 export const DRIVERS: readonly Driver[] = [graph, replicator, defined, sqlite, own, ledger];
 

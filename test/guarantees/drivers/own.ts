@@ -1,9 +1,9 @@
 import { rmSync } from "node:fs";
 import { fileURLToPath } from "node:url";
-import type { Command, Config } from "../../../pkg/api/index.js";
-import { OWN_KIND, ownKind } from "../../../pkg/wiring/kinds/own.js";
-import { type Driver, type Handle, stallApply } from "./driver.js";
-import { type Codec, FileMachine } from "./file-machine.js";
+import type { Command, Config } from "../../../pkg/api/index.ts";
+import { OWN_KIND, ownKind } from "../../../pkg/wiring/kinds/own.ts";
+import { type Driver, type Handle, stallApply } from "./driver.ts";
+import { type Codec, FileMachine } from "./file-machine.ts";
 import { ledgerCodec, ledgerFile, stateKind } from "./ledger-kind.mjs";
 
 type Node = Handle & { readonly storage: FileMachine };

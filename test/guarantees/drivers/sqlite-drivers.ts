@@ -1,7 +1,7 @@
-import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
-import { FILE, promised, startDrivers } from "../../support/sqlite/drivers.js";
-import { ApplicationNode, applicationDriver } from "./application.js";
-import type { Unchecked } from "./driver.js";
+import { NODE_SQLITE3 } from "../../harness/prerequisites.ts";
+import { FILE, promised, startDrivers } from "../../support/sqlite/drivers.ts";
+import { ApplicationNode, applicationDriver } from "./application.ts";
+import type { Unchecked } from "./driver.ts";
 
 class HostedNode extends ApplicationNode {
   readonly #drivers: ReturnType<typeof startDrivers>;

@@ -4,9 +4,9 @@ import { mkdirSync } from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect } from "vitest";
-import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
-import { ApplicationNode, applicationDriver } from "./application.js";
-import type { Unchecked } from "./driver.js";
+import { LAUNCHER, ROOT } from "../../harness/nornicd.ts";
+import { ApplicationNode, applicationDriver } from "./application.ts";
+import type { Unchecked } from "./driver.ts";
 
 const APPLICATION = path.join(ROOT, "test/harness/workloads/driver-application.cjs");
 

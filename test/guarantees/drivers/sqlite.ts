@@ -1,9 +1,9 @@
 import Database from "better-sqlite3";
-import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
-import { sqliteFile } from "../../../pkg/data-dir/layout.js";
-import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
-import { sqlite as built } from "../../support/sqlite/cluster.js";
-import { type Driver, deleteRow } from "./driver.js";
+import type { SqliteDatabase } from "../../../pkg/api/sqlite.ts";
+import { sqliteFile } from "../../../pkg/data-dir/layout.ts";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.ts";
+import { sqlite as built } from "../../support/sqlite/cluster.ts";
+import { type Driver, deleteRow } from "./driver.ts";
 
 const migrations = ["CREATE TABLE items (key TEXT PRIMARY KEY, value TEXT)"];
 

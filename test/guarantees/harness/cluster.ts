@@ -7,16 +7,16 @@ import {
   loopback,
   loopbackAddresses,
   nodeEnvironment,
-} from "../../../cmd/testing/launcher/index.js";
-import { loadConfig, type Mode } from "../../../pkg/api/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { openWitness, type RunningWitness } from "../../../pkg/wiring/open-witness.js";
-import { type Environment, FAST_RECONNECT } from "../../harness/embedded-cluster.js";
-import { memoryVolume, type Volume } from "../../harness/faults/volumes.js";
-import { Links } from "../../scenario/links.js";
-import type { Content, Driver, Written } from "../drivers/driver.js";
-import { type Layout, type Setup, THREADED } from "./guarantee.js";
-import { TestNode } from "./node.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { loadConfig, type Mode } from "../../../pkg/api/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { openWitness, type RunningWitness } from "../../../pkg/wiring/open-witness.ts";
+import { type Environment, FAST_RECONNECT } from "../../harness/embedded-cluster.ts";
+import { memoryVolume, type Volume } from "../../harness/faults/volumes.ts";
+import { Links } from "../../scenario/links.ts";
+import type { Content, Driver, Written } from "../drivers/driver.ts";
+import { type Layout, type Setup, THREADED } from "./guarantee.ts";
+import { TestNode } from "./node.ts";
 
 const MEMBERS: Readonly<Record<Mode, readonly string[]>> = {
   standalone: ["a"],

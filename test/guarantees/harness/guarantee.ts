@@ -1,7 +1,7 @@
-import type { Mode } from "../../../pkg/api/index.js";
-import type { Capability } from "../../../pkg/wiring/kinds/state-kind.js";
-import type { Environment } from "../../harness/embedded-cluster.js";
-import type { Cluster } from "./cluster.js";
+import type { Mode } from "../../../pkg/api/index.ts";
+import type { Capability } from "../../../pkg/wiring/kinds/state-kind.ts";
+import type { Environment } from "../../harness/embedded-cluster.ts";
+import type { Cluster } from "./cluster.ts";
 
 /** A mode, or `multi_region` with a primary region, which has every guarantee of `raft`. */
 export type Layout = Mode | "primary_region";

@@ -1,12 +1,12 @@
 import { afterAll, describe, it } from "vitest";
-import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
-import { requires } from "../../harness/prerequisites.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { GUARANTEES } from "../cases/index.js";
-import type { Driver } from "../drivers/driver.js";
-import { DRIVERS } from "../drivers/index.js";
-import { Cluster } from "./cluster.js";
-import type { Guarantee, Layout, Setup } from "./guarantee.js";
+import { MODES, type Mode } from "../../../pkg/replication/replicator.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { GUARANTEES } from "../cases/index.ts";
+import type { Driver } from "../drivers/driver.ts";
+import { DRIVERS } from "../drivers/index.ts";
+import { Cluster } from "./cluster.ts";
+import type { Guarantee, Layout, Setup } from "./guarantee.ts";
 
 export interface Cell {
   /** `DRIVER/MODE/TOPIC`. */

@@ -1,13 +1,13 @@
 import { existsSync, readdirSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { GatedNetwork } from "../../../cmd/testing/gated-network.js";
-import * as sources from "../../../pkg/api/index.js";
-import { isNodeFile } from "../../../pkg/data-dir/node-files.js";
-import { type Environment, type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
-import * as built from "../../harness/library.js";
-import { run } from "../../support/nornicctl.js";
-import type { Content, Driver, Handle, Library, Written } from "../drivers/driver.js";
+import { GatedNetwork } from "../../../cmd/testing/gated-network.ts";
+import * as sources from "../../../pkg/api/index.ts";
+import { isNodeFile } from "../../../pkg/data-dir/node-files.ts";
+import { type Environment, type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import * as built from "../../harness/library.ts";
+import { run } from "../../support/nornicctl.ts";
+import type { Content, Driver, Handle, Library, Written } from "../drivers/driver.ts";
 
 /** Small segments, so that `compact` can drop entries. */
 const LIMITS = { segmentEntries: 4 };

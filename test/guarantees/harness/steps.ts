@@ -3,11 +3,11 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect } from "vitest";
-import { freePorts, loopback } from "../../../cmd/testing/launcher/index.js";
-import type { Environment } from "../../harness/embedded-cluster.js";
-import type { Content } from "../drivers/driver.js";
-import type { Cluster } from "./cluster.js";
-import type { TestNode } from "./node.js";
+import { freePorts, loopback } from "../../../cmd/testing/launcher/index.ts";
+import type { Environment } from "../../harness/embedded-cluster.ts";
+import type { Content } from "../drivers/driver.ts";
+import type { Cluster } from "./cluster.ts";
+import type { TestNode } from "./node.ts";
 
 export function expectRefusal(call: Promise<unknown>, code: string, text = ""): Promise<void> {
   return expect(call).rejects.toMatchObject({

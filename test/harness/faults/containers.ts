@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
-import { type Exit, type Nornicd, type NornicdOptions, startNornicd } from "../nornicd.js";
-import { checkPairs, PairWriters, verifyDigest } from "../workloads/pair-writers.js";
+import { type Exit, type Nornicd, type NornicdOptions, startNornicd } from "../nornicd.ts";
+import { checkPairs, PairWriters, verifyDigest } from "../workloads/pair-writers.ts";
 
 const PID_NAMESPACE = ["unshare", "--pid", "--fork", "--mount-proc", "--kill-child"];
 

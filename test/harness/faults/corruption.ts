@@ -2,12 +2,12 @@ import { execFileSync } from "node:child_process";
 import { cpSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { ROTS, type Rot, rot } from "../../simulation/rot.js";
-import { seededRandom } from "../../support/index.js";
-import { healthOf, httpRequest } from "../http-request.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "../nornicd.js";
-import type { RaftCluster } from "../raft-cluster.js";
-import { until } from "../until.js";
+import { ROTS, type Rot, rot } from "../../simulation/rot.ts";
+import { seededRandom } from "../../support/index.ts";
+import { healthOf, httpRequest } from "../http-request.ts";
+import { NORNICCTL, type Nornicd, startNornicd } from "../nornicd.ts";
+import type { RaftCluster } from "../raft-cluster.ts";
+import { until } from "../until.ts";
 
 export const NODE_COUNT = 150;
 const SCRUB = { NORNICDB_SCRUB_INTERVAL: "1s" };

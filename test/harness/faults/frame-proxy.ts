@@ -1,7 +1,7 @@
 import { connect, createServer, type Server, type Socket } from "node:net";
 import { setImmediate as nextTurn, setTimeout as sleep } from "node:timers/promises";
-import { FrameParser, writeFrameHeader } from "../../../pkg/transport/index.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
+import { FrameParser, writeFrameHeader } from "../../../pkg/transport/index.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
 
 export const FAULTS = [
   "drop",

@@ -3,11 +3,11 @@ import { statfsSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
-import { httpRequest } from "../http-request.js";
-import { type Nornicd, startNornicd } from "../nornicd.js";
-import { ignoreUnavailable, repeatUntil, until } from "../until.js";
-import { verifyDigest } from "../workloads/pair-writers.js";
-import { memoryVolume, type Volume } from "./volumes.js";
+import { httpRequest } from "../http-request.ts";
+import { type Nornicd, startNornicd } from "../nornicd.ts";
+import { ignoreUnavailable, repeatUntil, until } from "../until.ts";
+import { verifyDigest } from "../workloads/pair-writers.ts";
+import { memoryVolume, type Volume } from "./volumes.ts";
 
 const MIB = 1024 * 1024;
 const TEXT = "x".repeat(MIB / 4);

@@ -1,6 +1,6 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { startNornicd } from "../nornicd.js";
-import { checkPairs, PairWriters, verifyDigest } from "../workloads/pair-writers.js";
+import { startNornicd } from "../nornicd.ts";
+import { checkPairs, PairWriters, verifyDigest } from "../workloads/pair-writers.ts";
 
 export interface KillLoopReport {
   readonly kills: number;

@@ -4,10 +4,10 @@ import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import type { TlsOptions } from "../../../pkg/runtime/index.js";
-import { nodeHttpClient } from "../../../pkg/runtime/node/index.js";
-import { realTime } from "../real-time.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import type { TlsOptions } from "../../../pkg/runtime/index.ts";
+import { nodeHttpClient } from "../../../pkg/runtime/node/index.ts";
+import { realTime } from "../real-time.ts";
 
 interface Member {
   readonly name: string;

@@ -3,12 +3,12 @@
 import { chmodSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import { spawnCommand } from "../../../cmd/testing/launcher/server-process.js";
-import type { NetworkLab } from "../../chaos/support/network-lab.js";
-import { testDirectory } from "../access.js";
-import { ROOT } from "../nornicd.js";
-import { codeBlocks } from "../runbooks/markdown.js";
-import { until } from "../until.js";
+import { spawnCommand } from "../../../cmd/testing/launcher/server-process.ts";
+import type { NetworkLab } from "../../chaos/support/network-lab.ts";
+import { testDirectory } from "../access.ts";
+import { ROOT } from "../nornicd.ts";
+import { codeBlocks } from "../runbooks/markdown.ts";
+import { until } from "../until.ts";
 
 /** Each HTTP proxy forwards to this port of the first three hosts. */
 export const NODE_PORT = 7474;

@@ -4,7 +4,7 @@ import { chownSync, existsSync, mkdtempSync, readdirSync, rmSync } from "node:fs
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
 
 const DEBIAN_VERSIONS = "/usr/lib/postgresql";
 
@@ -26,12 +26,17 @@ function unprivilegedUser(): { uid: number; gid: number } | undefined {
 
 /** A temporary PostgreSQL server on loopback, by default without durability. `postgres` needs no password. */
 export class PostgresProcess {
-  private constructor(
-    readonly port: number,
-    private readonly folder: string,
-    private readonly child: ChildProcess,
-    private readonly exited: Promise<unknown>,
-  ) {}
+  readonly port: number;
+  private readonly folder: string;
+  private readonly child: ChildProcess;
+  private readonly exited: Promise<unknown>;
+
+  private constructor(port: number, folder: string, child: ChildProcess, exited: Promise<unknown>) {
+    this.port = port;
+    this.folder = folder;
+    this.child = child;
+    this.exited = exited;
+  }
 
   static start({ isDurable = false } = {}): Promise<PostgresProcess> {
     const init = ["-U", "postgres", "-A", "trust", "--no-sync", "--no-locale"];

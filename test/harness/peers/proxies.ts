@@ -3,9 +3,9 @@ import { once } from "node:events";
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { userInfo } from "node:os";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { ROOT } from "../nornicd.js";
-import { until } from "../until.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { ROOT } from "../nornicd.ts";
+import { until } from "../until.ts";
 
 /** For each proxy, its configuration file in `examples/proxies` and its command line. */
 const PROXIES = {

@@ -4,8 +4,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { S3mini } from "s3mini";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { untilSucceeds } from "../until.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { untilSucceeds } from "../until.ts";
 
 export const BUCKET = "backups";
 const CREDENTIALS = { accessKeyId: "nornic", secretAccessKey: "a secret of the tests" };

@@ -1,26 +1,26 @@
 // A process with only a cluster transport, controlled by its parent over IPC.
 import { setTimeout as sleep } from "node:timers/promises";
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { PeerConnection, PeerMessage } from "../../../pkg/replication/ports/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { PeerConnection, PeerMessage } from "../../../pkg/replication/ports/index.ts";
 import {
   type Logger,
   type Metrics,
   noMetrics,
   type TlsOptions,
-} from "../../../pkg/runtime/index.js";
+} from "../../../pkg/runtime/index.ts";
 import {
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../../pkg/runtime/node/index.js";
+} from "../../../pkg/runtime/node/index.ts";
 import {
   type ClusterTransport,
   createTransport,
   MessageType,
   type TransportOptions,
-} from "../../../pkg/transport/index.js";
-import type { Burst } from "./transport-peer.js";
+} from "../../../pkg/transport/index.ts";
+import type { Burst } from "./transport-peer.ts";
 
 interface Payload {
   readonly n: number;

@@ -1,10 +1,10 @@
 import { type ChildProcess, fork } from "node:child_process";
 import { once } from "node:events";
 import { fileURLToPath } from "node:url";
-import type { TlsOptions } from "../../../pkg/runtime/index.js";
-import type { TransportOptions } from "../../../pkg/transport/index.js";
+import type { TlsOptions } from "../../../pkg/runtime/index.ts";
+import type { TransportOptions } from "../../../pkg/transport/index.ts";
 
-const SCRIPT = fileURLToPath(new URL("../../../dist/lib/own-transport-peer.js", import.meta.url));
+const SCRIPT = fileURLToPath(new URL("./transport-peer-process.ts", import.meta.url));
 
 type Given = "nodeId" | "clusterId" | "secret" | "tls" | "insecure" | "legacyPeers" | "limits";
 export type PeerOptions = { readonly [K in Given]?: TransportOptions[K] | string };

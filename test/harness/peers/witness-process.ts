@@ -1,20 +1,20 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { type NodeId, parseNodeId } from "../../../pkg/base/index.js";
-import { openArbiter } from "../../../pkg/replication/arbiter/index.js";
-import type { Arbiter } from "../../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger, type TlsOptions } from "../../../pkg/runtime/index.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { type NodeId, parseNodeId } from "../../../pkg/base/index.ts";
+import { openArbiter } from "../../../pkg/replication/arbiter/index.ts";
+import type { Arbiter } from "../../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger, type TlsOptions } from "../../../pkg/runtime/index.ts";
 import {
   nodeHttpClient,
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../../pkg/runtime/node/index.js";
-import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
-import { type Nornicd, startNornicd } from "../nornicd.js";
+} from "../../../pkg/runtime/node/index.ts";
+import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.ts";
+import { type Nornicd, startNornicd } from "../nornicd.ts";
 
 const SECRET = "a secret of all pairs";
 

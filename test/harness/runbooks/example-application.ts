@@ -4,10 +4,10 @@ import { spawn } from "node:child_process";
 import { existsSync, mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { LAUNCHER, type Nornicd, ROOT } from "../nornicd.js";
-import { linkedProject } from "./project.js";
-import { installPrograms } from "./runbook.js";
+import { spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { LAUNCHER, type Nornicd, ROOT } from "../nornicd.ts";
+import { linkedProject } from "./project.ts";
+import { installPrograms } from "./runbook.ts";
 
 export const readExample = (name: string): string =>
   readFileSync(path.join(ROOT, "examples/deploy/application", name), "utf8");

@@ -2,11 +2,11 @@ import { existsSync, mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type Server } from "node:http";
 import type { AddressInfo } from "node:net";
 import path from "node:path";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { type Nornicd, startNornicd } from "../nornicd.js";
-import { expectHealthy } from "../verdicts.js";
-import type { CodeBlock } from "./markdown.js";
-import { installPrograms, type Shell } from "./runbook.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { type Nornicd, startNornicd } from "../nornicd.ts";
+import { expectHealthy } from "../verdicts.ts";
+import type { CodeBlock } from "./markdown.ts";
+import { installPrograms, type Shell } from "./runbook.ts";
 
 /** The comment that says on which machines a runbook step runs. `each node` means all of them. */
 const WHERE = /^# on (.+)$/m;

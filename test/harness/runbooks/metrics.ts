@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
-import { ROOT } from "../nornicd.js";
+import { ROOT } from "../nornicd.ts";
 
 /** The metric names in one section of docs/reference/events-and-metrics.md. */
 export function documentedMetrics(section: string): readonly string[] {

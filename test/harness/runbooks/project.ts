@@ -3,11 +3,11 @@
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import { type ProcessHandle, spawnCommand } from "../../../cmd/testing/launcher/server-process.js";
-import { testDirectory } from "../access.js";
-import { PACKAGE, ROOT } from "../nornicd.js";
-import { until } from "../until.js";
-import { codeBlocks } from "./markdown.js";
+import { type ProcessHandle, spawnCommand } from "../../../cmd/testing/launcher/server-process.ts";
+import { testDirectory } from "../access.ts";
+import { ROOT } from "../nornicd.ts";
+import { until } from "../until.ts";
+import { codeBlocks } from "./markdown.ts";
 
 export const POLLS_MAX = 2_400;
 
@@ -15,7 +15,7 @@ export const POLLS_MAX = 2_400;
 export function linkedProject(): string {
   const cwd = testDirectory();
   mkdirSync(path.join(cwd, "node_modules"));
-  symlinkSync(PACKAGE, path.join(cwd, "node_modules/nornic-replication"));
+  symlinkSync(ROOT, path.join(cwd, "node_modules/nornic-replication"));
   symlinkSync(path.join(ROOT, "node_modules/@libsql"), path.join(cwd, "node_modules/@libsql"));
   return cwd;
 }

@@ -4,8 +4,8 @@ import path from "node:path";
 import { setTimeout as pause } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect } from "vitest";
-import { NORNICCTL, NORNICD, ROOT } from "../nornicd.js";
-import { type CodeBlock, codeBlocks } from "./markdown.js";
+import { NORNICCTL, NORNICD, ROOT } from "../nornicd.ts";
+import { type CodeBlock, codeBlocks } from "./markdown.ts";
 
 /** The wildcard in a page's expected output. */
 const WILDCARD = "…";

@@ -4,8 +4,8 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
-import { ROOT } from "../nornicd.js";
-import { until, untilSucceeds } from "../until.js";
+import { ROOT } from "../nornicd.ts";
+import { until, untilSucceeds } from "../until.ts";
 
 /** `$1` is a scratch directory for the overlay, `$2` the checkout, `$3` the Node.js binary. */
 const BOOT = `

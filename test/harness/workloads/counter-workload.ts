@@ -1,7 +1,7 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { httpRequest } from "../http-request.js";
-import { until } from "../until.js";
-import { pace } from "./pace.js";
+import { httpRequest } from "../http-request.ts";
+import { until } from "../until.ts";
+import { pace } from "./pace.ts";
 
 const PAUSE_MS = 20;
 

@@ -1,8 +1,8 @@
 // One node of the key-value example that takes requests as JSON lines: `write`, `count`, `health`.
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { keyValue } from "../../../examples/key-value/key-value.js";
-import { openStateMachine, ReplicationError } from "../../../pkg/api/index.js";
+import { keyValue } from "../../../examples/key-value/key-value.ts";
+import { openStateMachine, ReplicationError } from "../../../pkg/api/index.ts";
 
 const IN_FLIGHT = 512;
 

@@ -4,11 +4,11 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, onTestFinished } from "vitest";
-import type { Health } from "../../../pkg/api/index.js";
-import { clusterEnvironments, type Environment } from "../embedded-cluster.js";
-import { ROOT } from "../nornicd.js";
+import type { Health } from "../../../pkg/api/index.ts";
+import { clusterEnvironments, type Environment } from "../embedded-cluster.ts";
+import { ROOT } from "../nornicd.ts";
 
-const PROGRAM = path.join(ROOT, "dist/lib/own-key-value-load.js");
+const PROGRAM = path.join(ROOT, "test/harness/workloads/key-value-load.ts");
 /** The pace of the writes that continue until every node has compacted its log. */
 const STEP_WRITES = 50;
 const STEP_MS = 250;

@@ -1,5 +1,5 @@
 import { setTimeout as sleep } from "node:timers/promises";
-import { repeated, scaled } from "../../support/lane-sampling.js";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
 
 const PAUSE_MS = scaled(repeated(100, 40), 0);
 

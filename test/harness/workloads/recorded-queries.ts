@@ -1,7 +1,7 @@
 import neo4j from "neo4j-driver";
 import pg from "pg";
-import type { Nornicd } from "../nornicd.js";
-import { until } from "../until.js";
+import type { Nornicd } from "../nornicd.ts";
+import { until } from "../until.ts";
 
 /** The value of `$bytes` in the recorded statements. */
 const PARAMETERS = { bytes: Int8Array.of(0, -1, 127, -128) };

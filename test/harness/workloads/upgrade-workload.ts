@@ -1,6 +1,6 @@
 import { expect } from "vitest";
-import { httpRequest } from "../http-request.js";
-import { until } from "../until.js";
+import { httpRequest } from "../http-request.ts";
+import { until } from "../until.ts";
 
 /** Sends every command that 0.1.0 supports, a replayed request, and two writes that are refused. */
 export async function writeEveryKind(url: string, round: number): Promise<void> {

@@ -1,7 +1,7 @@
 import { type Dispatcher, getGlobalDispatcher, request } from "undici";
-import { scaled } from "../../support/lane-sampling.js";
-import { until } from "../until.js";
-import { pace } from "./pace.js";
+import { scaled } from "../../support/lane-sampling.ts";
+import { until } from "../until.ts";
+import { pace } from "./pace.ts";
 
 /**
  * A client that writes continuously, fails over to the next server, and records its longest

@@ -4,21 +4,21 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { loopbackAddresses } from "../../../cmd/testing/launcher/index.js";
-import { type ApplyContext, openGraph } from "../../../pkg/api/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { STORAGE_LIMITS } from "../../../pkg/storage/limits.js";
-import { testDirectory } from "../../harness/access.js";
-import type { Environment } from "../../harness/embedded-cluster.js";
+import { loopbackAddresses } from "../../../cmd/testing/launcher/index.ts";
+import { type ApplyContext, openGraph } from "../../../pkg/api/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { STORAGE_LIMITS } from "../../../pkg/storage/limits.ts";
+import { testDirectory } from "../../harness/access.ts";
+import type { Environment } from "../../harness/embedded-cluster.ts";
 import {
   createReplicator,
   loadConfig,
   openReplicator,
   openStateMachine,
-} from "../../harness/library.js";
-import { override } from "../../simulation/accidents/override.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/library.ts";
+import { override } from "../../simulation/accidents/override.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const WAIT = { timeout: 30_000, interval: 20 };
 const PATIENT = { timeoutMs: 30_000 };

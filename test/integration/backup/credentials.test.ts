@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 const MOCK = "http://127.0.0.1:PORT";
 const ROLE = "arn:aws:iam::000000000000:role/assumed";

@@ -1,15 +1,15 @@
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import type { Mode } from "../../../pkg/api/index.js";
-import { sqliteFile } from "../../../pkg/data-dir/layout.js";
-import { defined } from "../../guarantees/drivers/defined.js";
-import type { Driver } from "../../guarantees/drivers/driver.js";
-import { graph } from "../../guarantees/drivers/graph.js";
-import { sqlite } from "../../guarantees/drivers/sqlite.js";
-import { Cluster } from "../../guarantees/harness/cluster.js";
-import type { TestNode } from "../../guarantees/harness/node.js";
-import { restoredContent } from "../../guarantees/harness/steps.js";
-import { run } from "../../support/nornicctl.js";
+import type { Mode } from "../../../pkg/api/index.ts";
+import { sqliteFile } from "../../../pkg/data-dir/layout.ts";
+import { defined } from "../../guarantees/drivers/defined.ts";
+import type { Driver } from "../../guarantees/drivers/driver.ts";
+import { graph } from "../../guarantees/drivers/graph.ts";
+import { sqlite } from "../../guarantees/drivers/sqlite.ts";
+import { Cluster } from "../../guarantees/harness/cluster.ts";
+import type { TestNode } from "../../guarantees/harness/node.ts";
+import { restoredContent } from "../../guarantees/harness/steps.ts";
+import { run } from "../../support/nornicctl.ts";
 
 function removeBackup({ env }: TestNode): void {
   delete env.NORNICDB_BACKUP_URL;

@@ -1,12 +1,12 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
-import type { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.js";
-import { BUCKET, KEYS, type SeaweedProcess } from "../../harness/peers/seaweed-process.js";
-import { importReleased } from "../../harness/released.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import type { HttpFaultProxy } from "../../harness/faults/http-fault-proxy.ts";
+import { BUCKET, KEYS, type SeaweedProcess } from "../../harness/peers/seaweed-process.ts";
+import { importReleased } from "../../harness/released.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.ts";
 
 const isReady = async ({ replicator }: TestDatabase): Promise<boolean> =>
   (await replicator.health()).state === "ready";

@@ -2,16 +2,16 @@ import { existsSync, mkdirSync, mkdtempSync, readFileSync, rmSync } from "node:f
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { loadConfig } from "../../../pkg/config/index.js";
-import { untilArchived } from "../../harness/backup-rounds.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { requires } from "../../harness/prerequisites.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { installPrograms, Runbook } from "../../harness/runbooks/runbook.js";
-import { untilSucceeds } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { loadConfig } from "../../../pkg/config/index.ts";
+import { untilArchived } from "../../harness/backup-rounds.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { installPrograms, Runbook } from "../../harness/runbooks/runbook.ts";
+import { untilSucceeds } from "../../harness/until.ts";
+import { scaled } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const PAGE = "docs/operations/backup-restore.md";
 const IDS = ["a", "b", "c"];

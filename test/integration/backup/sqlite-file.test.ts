@@ -3,11 +3,11 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import type { Transaction } from "../../../pkg/api/sqlite.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { releasedJson, unpackReleased } from "../../harness/released-files.js";
-import { runNode } from "../../harness/run-program.js";
-import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import type { Transaction } from "../../../pkg/api/sqlite.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { releasedJson, unpackReleased } from "../../harness/released-files.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.ts";
 
 const program = {
   version: 2,

@@ -2,11 +2,11 @@ import { mkdirSync, readdirSync, rmdirSync, rmSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import type { Logger } from "../../../pkg/runtime/index.js";
-import type { LogLine } from "../../harness/embedded-cluster.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { run } from "../../support/nornicctl.js";
-import { open as openNode, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import type { Logger } from "../../../pkg/runtime/index.ts";
+import type { LogLine } from "../../harness/embedded-cluster.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open as openNode, scratchDirectory, sqlite } from "../../support/sqlite/cluster.ts";
 
 it("BK-17 openSqlite resolves while a new migration waits for the backup", async () => {
   const backup = scratchDirectory();

@@ -3,11 +3,11 @@ import path from "node:path";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { runNode } from "../../harness/run-program.js";
-import { run } from "../../support/nornicctl.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const NOBODY = 65_534;
 

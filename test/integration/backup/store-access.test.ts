@@ -8,14 +8,14 @@ import path from "node:path";
 import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { openStore } from "../../../pkg/backup/stores/open-store.js";
-import { loadConfig } from "../../../pkg/config/index.js";
-import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.js";
-import { testDirectory } from "../../harness/access.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { requires } from "../../harness/prerequisites.js";
+import { openStore } from "../../../pkg/backup/stores/open-store.ts";
+import { loadConfig } from "../../../pkg/config/index.ts";
+import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { toBackupAccess } from "../../../pkg/wiring/backup/backup-setup.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 async function listen(server: Server): Promise<number> {
   await once(server.listen(0, "127.0.0.1"), "listening");

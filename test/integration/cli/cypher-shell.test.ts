@@ -4,9 +4,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { sh } from "../../../pkg/base/shell.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { sh } from "../../../pkg/base/shell.ts";
+import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "cypher-shell-"));
 let server: Nornicd;

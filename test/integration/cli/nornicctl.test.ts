@@ -3,7 +3,7 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, afterEach, describe, expect, it } from "vitest";
-import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "nornicctl-process-"));
 const running: Nornicd[] = [];

@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { run } from "../../support/nornicctl.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { run } from "../../support/nornicctl.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 it("advises no setting of the graph on the node of a state machine", async () => {
   const { openStateMachine } = await import(bundleUrl("index"));

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { run } from "../../support/nornicctl.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const TOKENS = "write ada 0123456789abcdef\nread eve 0123456789fedcba\n";
 

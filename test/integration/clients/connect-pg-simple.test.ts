@@ -3,7 +3,7 @@ import connectPgSimple from "connect-pg-simple";
 import session, { type SessionData } from "express-session";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { replicated, startDatabase } from "../../harness/sql-database.js";
+import { replicated, startDatabase } from "../../harness/sql-database.ts";
 
 const Store = connectPgSimple(session);
 

@@ -16,7 +16,7 @@ import {
 } from "drizzle-orm/pg-core";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 const writers = pgTable("writers", {
   id: integer("id").primaryKey().generatedAlwaysAsIdentity(),

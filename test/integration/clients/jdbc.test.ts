@@ -4,9 +4,9 @@ import { fileURLToPath } from "node:url";
 import { promisify } from "node:util";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { JDBC_DRIVER, requires } from "../../harness/prerequisites.js";
-import { replicated, startDatabase } from "../../harness/sql-database.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { JDBC_DRIVER, requires } from "../../harness/prerequisites.ts";
+import { replicated, startDatabase } from "../../harness/sql-database.ts";
 
 const fileOf = (name: string) => fileURLToPath(new URL(`./jdbc/${name}`, import.meta.url));
 

@@ -1,6 +1,6 @@
 import knex, { type Knex } from "knex";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 interface Shop {
   readonly id?: number;

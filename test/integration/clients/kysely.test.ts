@@ -2,7 +2,7 @@ import { type Generated, Kysely, PostgresDialect, sql } from "kysely";
 import { type Migration, Migrator, NO_MIGRATIONS } from "kysely/migration";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 interface Schema {
   members: {

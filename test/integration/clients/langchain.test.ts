@@ -5,8 +5,8 @@ import { Document } from "@langchain/core/documents";
 import { Embeddings } from "@langchain/core/embeddings";
 import { GraphDocument, Neo4jGraph, Neo4jVectorStore, Node, Relationship } from "@langchain/neo4j";
 import { afterAll, beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "langchain-"));

@@ -2,9 +2,9 @@ import { execFile } from "node:child_process";
 import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 const APPLICATION = readFileSync(new URL("./pg-dump/application.sql", import.meta.url), "utf8");
 

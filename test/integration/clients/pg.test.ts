@@ -3,7 +3,7 @@ import pg from "pg";
 import Cursor from "pg-cursor";
 import QueryStream from "pg-query-stream";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 let database: Database;
 let pool: pg.Pool;

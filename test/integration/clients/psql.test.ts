@@ -4,8 +4,8 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { requires } from "../../harness/prerequisites.js";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { requires } from "../../harness/prerequisites.ts";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "psql-"));

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { PYTHON, requires } from "../../harness/prerequisites.js";
-import { type Database, startDatabase } from "../../harness/sql-database.js";
+import { PYTHON, requires } from "../../harness/prerequisites.ts";
+import { type Database, startDatabase } from "../../harness/sql-database.ts";
 
 const run = promisify(execFile);
 let database: Database;

@@ -1,6 +1,6 @@
 import { DataTypes, Op, QueryTypes, Sequelize } from "sequelize";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 let database: Database;
 let db: Sequelize;

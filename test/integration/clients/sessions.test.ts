@@ -5,8 +5,8 @@ import knex from "knex";
 import { QueryTypes, Sequelize, Transaction } from "sequelize";
 import { DataSource } from "typeorm";
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { WireClient } from "../../harness/wire-client.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { WireClient } from "../../harness/wire-client.ts";
 
 /**
  * Scenarios of two sessions, with the responses of PostgreSQL 15. `a>` and `b>` send simple queries; the other commands

@@ -11,7 +11,7 @@ import {
   TableForeignKey,
 } from "typeorm";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Database, replicated, startDatabase } from "../../harness/sql-database.js";
+import { type Database, replicated, startDatabase } from "../../harness/sql-database.ts";
 
 interface Author {
   id: number;

@@ -1,13 +1,13 @@
 import { randomUUID } from "node:crypto";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { ConsoleBrowser, region, sees, signIn } from "../../harness/browser.js";
-import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.js";
-import { openStateMachine } from "../../harness/library.js";
-import { requires } from "../../harness/prerequisites.js";
-import { untilServing } from "../../harness/readiness.js";
-import { run } from "../../support/nornicctl.js";
+import { testDirectory } from "../../harness/access.ts";
+import { ConsoleBrowser, region, sees, signIn } from "../../harness/browser.ts";
+import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { openStateMachine } from "../../harness/library.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const WAIT = { timeout: 60_000, interval: 200 };
 const drawing = {

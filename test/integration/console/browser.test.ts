@@ -4,7 +4,7 @@ import path from "node:path";
 import pg from "pg";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
 import {
   button,
   ConsoleBrowser,
@@ -13,17 +13,17 @@ import {
   sees,
   signIn,
   typeStatement,
-} from "../../harness/browser.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { HaPair } from "../../harness/ha-pair.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { startProxy } from "../../harness/peers/proxies.js";
-import { requires } from "../../harness/prerequisites.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
+} from "../../harness/browser.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { startProxy } from "../../harness/peers/proxies.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
 const TOKENS = {

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
 
 const BROWSER = {
   accept: "text/html,application/xhtml+xml,*/*;q=0.8",

@@ -1,9 +1,9 @@
 import { renameSync, truncateSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { button, ConsoleBrowser, region, sees } from "../../harness/browser.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { SERVER, Server, servingFirst } from "../../harness/served.js";
+import { button, ConsoleBrowser, region, sees } from "../../harness/browser.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { SERVER, Server, servingFirst } from "../../harness/served.ts";
 
 it(
   "shows where the application of `run` serves, why it fails, and every member's files",

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { useCypherServer } from "../../harness/cypher-server.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { until } from "../../harness/until.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import { useCypherServer } from "../../harness/cypher-server.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { until } from "../../harness/until.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 const { rows, value, clear, dump, driver, url } = useCypherServer();
 

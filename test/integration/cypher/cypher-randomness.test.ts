@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { useCypherServer } from "../../harness/cypher-server.js";
-import { openGraph } from "../../harness/library.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { useCypherServer } from "../../harness/cypher-server.ts";
+import { openGraph } from "../../harness/library.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 const { rows, value } = useCypherServer();
 

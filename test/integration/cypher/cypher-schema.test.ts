@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { useCypherServer } from "../../harness/cypher-server.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
-import { until } from "../../harness/until.js";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { useCypherServer } from "../../harness/cypher-server.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openGraph } from "../../harness/library.ts";
+import { until } from "../../harness/until.ts";
 
 const { rows, value, driver, url } = useCypherServer();
 const names = async (what: string) => (await rows(`SHOW ${what} YIELD name`)).flat().sort();

@@ -1,7 +1,7 @@
 import { beforeEach, describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { useCypherServer } from "../../harness/cypher-server.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import { useCypherServer } from "../../harness/cypher-server.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 const { rows, value } = useCypherServer();
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { useCypherServer } from "../../harness/cypher-server.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
+import { useCypherServer } from "../../harness/cypher-server.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openGraph } from "../../harness/library.ts";
 
 const { rows, value, driver, url } = useCypherServer({
   NODE_OPTIONS: "--max-old-space-size=150",

@@ -1,14 +1,14 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
-import { startNornicd } from "../../harness/nornicd.js";
+import { startNornicd } from "../../harness/nornicd.ts";
 import {
   connectBolt,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/query-clients.ts";
+import { until } from "../../harness/until.ts";
 
 const LONG = [
   "MATCH (a:K {i: 1}) RETURN COUNT { (a)-[*]-() }",

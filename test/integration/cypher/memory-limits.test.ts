@@ -6,9 +6,9 @@ import { pathToFileURL } from "node:url";
 import { promisify } from "node:util";
 import neo4j from "neo4j-driver";
 import { expect, it, onTestFinished } from "vitest";
-import { startNornicd } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { startNornicd } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 const HEAP = "--max-old-space-size=512";
 const SETTING = /NORNICDB_QUERY_MEMORY_BYTES/;

@@ -1,6 +1,6 @@
 import neo4j from "neo4j-driver";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { useCypherServer } from "../../harness/cypher-server.js";
+import { useCypherServer } from "../../harness/cypher-server.ts";
 
 const { rows, driver, url } = useCypherServer();
 

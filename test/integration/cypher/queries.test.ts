@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { startNornicd } from "../../harness/nornicd.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
 
 it("a query that exhausts a worker's heap is not retryable, but its bystanders are", async () => {
   const dataDir = mkdtempSync(`${tmpdir()}/queries-`);

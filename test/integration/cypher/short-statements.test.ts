@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { openGraph } from "../../harness/library.js";
+import { openGraph } from "../../harness/library.ts";
 
 const KEYS = 12;
 

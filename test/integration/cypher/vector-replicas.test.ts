@@ -8,16 +8,16 @@ import {
   loopbackAddresses,
   nodeEnvironment,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import type { JsonValue } from "../../../pkg/base/index.js";
-import { FAST_RECONNECT } from "../../harness/embedded-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL, NORNICD, startNornicd } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
-import { referenceScores } from "../../support/fulltext/reference.js";
-import { seededRandom } from "../../support/index.js";
-import { randomProperty, randomVector, referenceSearch } from "../../support/vector-model.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import { FAST_RECONNECT } from "../../harness/embedded-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL, NORNICD, startNornicd } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
+import { referenceScores } from "../../support/fulltext/reference.ts";
+import { seededRandom } from "../../support/index.ts";
+import { randomProperty, randomVector, referenceSearch } from "../../support/vector-model.ts";
 
 const DIMENSIONS = 24;
 const WORDS = ["red", "green", "apple", "pear", "pie"];
@@ -67,14 +67,15 @@ async function query(url: string, statement: string, parameters = {}): Promise<u
 
 /** Writes to a cluster and to a model of it. Each node has a relationship to itself. */
 class Workload {
+  readonly cluster: LocalCluster;
+  readonly groups: Deployment["groups"];
   readonly #random;
   readonly #vectors = new Map<string, { readonly node: JsonValue; readonly edge: JsonValue }>();
   readonly #texts = new Map<string, string>();
 
-  constructor(
-    readonly cluster: LocalCluster,
-    readonly groups: Deployment["groups"],
-  ) {
+  constructor(cluster: LocalCluster, groups: Deployment["groups"]) {
+    this.cluster = cluster;
+    this.groups = groups;
     this.#random = seededRandom(JSON.stringify(groups));
   }
 

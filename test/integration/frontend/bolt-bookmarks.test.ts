@@ -1,20 +1,20 @@
 import { join } from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import type { Graph } from "../../../pkg/api/index.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import type { Graph } from "../../../pkg/api/index.ts";
 import {
   clusterEnvironments,
   type Environment,
   type LogLine,
   recordingLogger,
   regionEnvironments,
-} from "../../harness/embedded-cluster.js";
-import { openGraph } from "../../harness/library.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/embedded-cluster.ts";
+import { openGraph } from "../../harness/library.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
 
 const INVALID = "Neo.ClientError.Transaction.InvalidBookmark";
 const IGNORED = "Neo.ClientNotification.Transaction.BookmarkIgnored";

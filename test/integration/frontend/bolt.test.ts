@@ -5,12 +5,12 @@ import path from "node:path";
 import { connect } from "node:tls";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { startNornicd } from "../../harness/nornicd.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
+import { scaled } from "../../support/lane-sampling.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "bolt-"));
 const BOLT = { NORNICDB_BOLT_ENABLED: "true", NORNICDB_BOLT_ADDR: "127.0.0.1:0" };

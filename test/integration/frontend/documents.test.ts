@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
-import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { runNode } from "../../harness/run-program.js";
-import { untilSucceeds } from "../../harness/until.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openGraph } from "../../harness/library.ts";
+import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { untilSucceeds } from "../../harness/until.ts";
 
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));

@@ -1,8 +1,8 @@
 import { execFile } from "node:child_process";
 import { promisify } from "node:util";
 import { expect, it } from "vitest";
-import { send, startServingNode } from "../../harness/access.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
+import { send, startServingNode } from "../../harness/access.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
 
 const API = "/db/neo4j/query/v2";
 const TYPED = "application/vnd.neo4j.query";

@@ -9,10 +9,10 @@ import {
   type ProxyName,
   type RunningProxy,
   startProxy,
-} from "../../harness/peers/proxies.js";
-import { requires } from "../../harness/prerequisites.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { ignoreUnavailable, repeatUntil, until } from "../../harness/until.js";
+} from "../../harness/peers/proxies.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { ignoreUnavailable, repeatUntil, until } from "../../harness/until.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const STEPS = 40;

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest, readChanges } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.js";
-import { ignoreUnavailable } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
+import { httpRequest, readChanges } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.ts";
+import { ignoreUnavailable } from "../../harness/until.ts";
+import { scaled } from "../../support/lane-sampling.ts";
 
 interface Change {
   readonly index: number;

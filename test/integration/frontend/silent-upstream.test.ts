@@ -6,12 +6,12 @@
 import { readdirSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { spawnCommand } from "../../../cmd/testing/launcher/server-process.js";
-import { type LabHost, NetworkLab } from "../../chaos/support/network-lab.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { NODE_PORT, startLabProxy } from "../../harness/peers/lab-proxies.js";
-import { requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
+import { spawnCommand } from "../../../cmd/testing/launcher/server-process.ts";
+import { type LabHost, NetworkLab } from "../../chaos/support/network-lab.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { NODE_PORT, startLabProxy } from "../../harness/peers/lab-proxies.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
 
 const DEPLOYMENT = "docs/operations/deploy.md";
 const SOURCES = [

@@ -1,24 +1,24 @@
 import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { prometheusMetrics } from "../../../pkg/runtime/node/index.js";
-import { testDirectory } from "../../harness/access.js";
+import { prometheusMetrics } from "../../../pkg/runtime/node/index.ts";
+import { testDirectory } from "../../harness/access.ts";
 import {
   clusterEnvironments,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
+} from "../../harness/embedded-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
 import {
   createReplicator,
   loadConfig,
   openGraph,
   openReplicator,
   openStateMachine,
-} from "../../harness/library.js";
-import { untilServing } from "../../harness/readiness.js";
-import { CounterMachine } from "../../support/counter-machine.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/library.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { CounterMachine } from "../../support/counter-machine.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const WAIT = { timeout: 30_000, interval: 50 };
 const ADMIN = { NORNICDB_ADMIN_ADDR: "127.0.0.1:0" };

@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { openGraph } from "../../harness/library.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { openGraph } from "../../harness/library.ts";
 
 it("DR-44 a graph and its queries wait for a leader until their deadline, across threads", async () => {
   const [first, ...others] = await clusterEnvironments("raft", {

@@ -5,22 +5,22 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import { promisify } from "node:util";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { keyValue } from "../../../examples/key-value/key-value.js";
-import { testDirectory } from "../../harness/access.js";
+import { keyValue } from "../../../examples/key-value/key-value.ts";
+import { testDirectory } from "../../harness/access.ts";
 import {
   clusterEnvironments,
   type EmbeddedMode,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { loadConfig, openStateMachine } from "../../harness/library.js";
-import { BUILD, ROOT } from "../../harness/nornicd.js";
-import { untilServing } from "../../harness/readiness.js";
-import { codeBlocks } from "../../harness/runbooks/markdown.js";
-import { repeatUntil } from "../../harness/until.js";
-import { writeKillAndCount } from "../../harness/workloads/key-value-run.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/embedded-cluster.ts";
+import { loadConfig, openStateMachine } from "../../harness/library.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { codeBlocks } from "../../harness/runbooks/markdown.ts";
+import { repeatUntil } from "../../harness/until.ts";
+import { writeKillAndCount } from "../../harness/workloads/key-value-run.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const WAIT = { timeout: 30_000, interval: 50 };
 const PUT = { op: "put", key: "a", value: "1" } as const;
@@ -122,7 +122,7 @@ it.each(["state-machines.md", "state-machine-upgrades.md", "storage-and-transpor
     const texts = (language: string) =>
       blocks.filter((block) => block.language === language).map(({ text }) => `${text}\n`);
     // Inside the package, so that the program can import it by name.
-    const program = path.join(ROOT, BUILD, `state-machines-page-${process.pid}.mjs`);
+    const program = path.join(ROOT, `dist/state-machines-page-${process.pid}.mjs`);
     writeFileSync(program, texts("js").join(""));
     onTestFinished(() => rmSync(program));
     const output = await promisify(execFile)(process.execPath, [program], {

@@ -5,12 +5,12 @@ import path from "node:path";
 import neo4j from "neo4j-driver";
 import pg from "pg";
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { Logger, Network, OpenGraphOptions } from "../../../pkg/api/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { loadConfig, openGraph, openReplicator, storage } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { untilServing } from "../../harness/readiness.js";
-import { runNode } from "../../harness/run-program.js";
+import type { Logger, Network, OpenGraphOptions } from "../../../pkg/api/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { loadConfig, openGraph, openReplicator, storage } from "../../harness/library.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 let folder: string;
 beforeEach(() => {

@@ -5,22 +5,22 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import { beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import type { NodeHandle } from "../../../pkg/api/index.js";
-import { REJOIN_REQUEST } from "../../../pkg/replication/set-aside/inventory.js";
+import type { NodeHandle } from "../../../pkg/api/index.ts";
+import { REJOIN_REQUEST } from "../../../pkg/replication/set-aside/inventory.ts";
 import {
   clusterEnvironments,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
+} from "../../harness/embedded-cluster.ts";
 import {
   loadConfig,
   openGraph,
   openReplicator,
   openStateMachine,
   storage,
-} from "../../harness/library.js";
-import { bundleUrl, ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
+} from "../../harness/library.ts";
+import { bundleUrl, ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 const { openSqlite } = await import(bundleUrl("sqlite"));
 

@@ -6,9 +6,9 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j from "neo4j-driver";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { BUILD, ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { codeBlocks } from "../../harness/runbooks/markdown.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { codeBlocks } from "../../harness/runbooks/markdown.ts";
 
 let folder: string;
 beforeEach(() => {
@@ -82,7 +82,7 @@ it("docs/database/embedded.md is one program, which prints what the page shows",
   const texts = (language: string) =>
     blocks.filter((block) => block.language === language).map(({ text }) => text.trimEnd());
   // Inside the package, so that the program can import it by name.
-  const program = path.join(ROOT, BUILD, `library-page-${process.pid}.mjs`);
+  const program = path.join(ROOT, `dist/library-page-${process.pid}.mjs`);
   writeFileSync(program, texts("js").join("\n").replace("./ships", path.join(folder, "ships")));
   try {
     const { out, err } = await runNode([program]);

@@ -1,6 +1,6 @@
 import { setImmediate as nextTurn } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { openGraph } from "../../harness/library.js";
+import { openGraph } from "../../harness/library.ts";
 
 it("SA-11 concurrent first writes to a new graph may use the newest format level", async () => {
   const graph = await openGraph();

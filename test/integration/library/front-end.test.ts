@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { it, onTestFinished } from "vitest";
-import { MODES } from "../../../pkg/replication/replicator.js";
-import { NORNICD, ROOT } from "../../harness/nornicd.js";
+import { MODES } from "../../../pkg/replication/replicator.ts";
+import { NORNICD, ROOT } from "../../harness/nornicd.ts";
 
 const { tryFrontEnd }: { tryFrontEnd(mode: string, options: object): Promise<void> } = await import(
   new URL("../../../tools/try-front-end.mjs", import.meta.url).href

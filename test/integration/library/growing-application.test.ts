@@ -1,10 +1,10 @@
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.js";
-import { openGraph, openStateMachine } from "../../harness/library.js";
-import { run } from "../../support/nornicctl.js";
-import { type Store, set, store } from "../../support/release-cluster.js";
+import { testDirectory } from "../../harness/access.ts";
+import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { openGraph, openStateMachine } from "../../harness/library.ts";
+import { run } from "../../support/nornicctl.ts";
+import { type Store, set, store } from "../../support/release-cluster.ts";
 
 const logger = recordingLogger([]);
 const keysOf = ({ values }: Store) => [...values.keys()];

@@ -1,8 +1,8 @@
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it, onTestFinished } from "vitest";
-import { openStateMachine } from "../../../pkg/api/index.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { openStateMachine } from "../../../pkg/api/index.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
 
 const LEASE_MS = 3_000;
 

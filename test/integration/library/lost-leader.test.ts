@@ -1,9 +1,9 @@
 import { writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { Members } from "../../chaos/support/members.js";
-import { testDirectory } from "../../harness/access.js";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+import { Members } from "../../chaos/support/members.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
 
 const SERVE = new URL("../../chaos/support/member-program.mjs", import.meta.url).href;
 const PROGRAM = `import { openStateMachine } from "${bundleUrl("index")}";

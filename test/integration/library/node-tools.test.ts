@@ -3,11 +3,11 @@ import path from "node:path";
 import { pino } from "pino";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import manifest from "../../../package.json" with { type: "json" };
-import { testDirectory } from "../../harness/access.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { openGraph, openReplicator, openStateMachine } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
+import { testDirectory } from "../../harness/access.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { openGraph, openReplicator, openStateMachine } from "../../harness/library.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 const counter = { initial: () => ({ n: 0 }), apply: (state, add) => (state.n += add) };
 

@@ -2,14 +2,14 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { loopbackAddresses, modeEnvironment } from "../../../cmd/testing/launcher/index.js";
-import type { Replicator } from "../../../pkg/api/index.js";
-import type { ObjectOperation } from "../../../pkg/storage/index.js";
-import type { SqliteObjectCatalogue } from "../../../pkg/storage/objects/open-object-catalogue.js";
-import { createReplicator, loadConfig, storage } from "../../harness/library.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { loopbackAddresses, modeEnvironment } from "../../../cmd/testing/launcher/index.ts";
+import type { Replicator } from "../../../pkg/api/index.ts";
+import type { ObjectOperation } from "../../../pkg/storage/index.ts";
+import type { SqliteObjectCatalogue } from "../../../pkg/storage/objects/open-object-catalogue.ts";
+import { createReplicator, loadConfig, storage } from "../../harness/library.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
 
 const { encodeObjectOperation, openObjectCatalogue } = storage;
 

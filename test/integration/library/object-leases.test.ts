@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
-import { createReplicator, loadConfig, type RaftReplicator } from "../../../pkg/api/index.js";
+import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.ts";
+import { createReplicator, loadConfig, type RaftReplicator } from "../../../pkg/api/index.ts";
 import {
   encodeObjectOperation,
   ObjectLeases,
   type ObjectOperation,
   openObjectCatalogue,
-} from "../../../pkg/api/storage.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { untilServing } from "../../harness/readiness.js";
+} from "../../../pkg/api/storage.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { untilServing } from "../../harness/readiness.ts";
 
 const LEASE_MS = 5_000;
 const WAIT = { timeout: 30_000 };

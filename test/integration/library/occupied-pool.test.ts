@@ -4,10 +4,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { buildSync } from "esbuild";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { bundleUrl, ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { runNode } from "../../harness/run-program.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { bundleUrl, ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 /** Opening a pipe that has no writer blocks the pool's only thread. */
 const PRELUDE = `

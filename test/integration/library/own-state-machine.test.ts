@@ -1,18 +1,18 @@
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Entry, Position } from "../../../pkg/api/index.js";
+import type { Entry, Position } from "../../../pkg/api/index.ts";
 import {
   clusterEnvironments,
   type EmbeddedMode,
   type Environment,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { createReplicator, loadConfig } from "../../harness/library.js";
-import { untilServing } from "../../harness/readiness.js";
-import { repeatUntil } from "../../harness/until.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
+} from "../../harness/embedded-cluster.ts";
+import { createReplicator, loadConfig } from "../../harness/library.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { repeatUntil } from "../../harness/until.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
 
 const WAIT = { timeout: 20_000, interval: 50 };
 const never = () => new Promise<never>(() => {});

@@ -1,23 +1,23 @@
 import { readdirSync, rmSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import { expect, it, onTestFinished } from "vitest";
-import type { RequestId } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { decodeEntry } from "../../../pkg/state-machine/decode-entry.js";
-import { testDirectory } from "../../harness/access.js";
+import type { RequestId } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { decodeEntry } from "../../../pkg/state-machine/decode-entry.ts";
+import { testDirectory } from "../../harness/access.ts";
 import {
   clusterEnvironments,
   type Environment,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { untilServing } from "../../harness/readiness.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
-import { store as aborting, set } from "../../support/release-cluster.js";
+} from "../../harness/embedded-cluster.ts";
+import { createReplicator, loadConfig, openStateMachine } from "../../harness/library.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
+import { store as aborting, set } from "../../support/release-cluster.ts";
 
 const store: typeof aborting = { ...aborting, onException: "stop" };
 const WAIT = { timeout: 60_000, interval: 50 };

@@ -3,18 +3,18 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { StateMachine } from "../../../pkg/replication/ports/index.js";
-import { directoryHashes } from "../../harness/directory-hashes.js";
+import type { StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
 import {
   createReplicator,
   loadConfig,
   openReplicator,
   openStateMachine,
   storage,
-} from "../../harness/library.js";
-import { startNornicd } from "../../harness/nornicd.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
+} from "../../harness/library.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
 
 function newDirectory(): string {
   const directory = mkdtempSync(path.join(tmpdir(), "state-kinds-"));

@@ -2,12 +2,12 @@ import * as fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { directoryHashes } from "../../harness/directory-hashes.js";
-import { openGraph, openStateMachine } from "../../harness/library.js";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { run } from "../../support/nornicctl.js";
-import { store as aborting, set } from "../../support/release-cluster.js";
+import { testDirectory } from "../../harness/access.ts";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
+import { openGraph, openStateMachine } from "../../harness/library.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { run } from "../../support/nornicctl.ts";
+import { store as aborting, set } from "../../support/release-cluster.ts";
 
 const { openSqlite } = await import(bundleUrl("sqlite"));
 

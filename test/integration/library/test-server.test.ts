@@ -7,10 +7,10 @@ import path from "node:path";
 import { createInterface } from "node:readline";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, expect, it } from "vitest";
-import { bundleUrl, NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
+import { bundleUrl, NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
 
-type Testing = typeof import("../../../cmd/testing/index.js");
+type Testing = typeof import("../../../cmd/testing/index.ts");
 
 const { startTestServer } = (await import(bundleUrl("testing"))) as Testing;
 

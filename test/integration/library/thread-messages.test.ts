@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { bundleUrl, ROOT } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
+import { bundleUrl, ROOT } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 /** Messages between all threads, for one write on a standalone node. */
 const BUDGET = { defined: 4, graph: 2, sqlite: 8 };

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { afterAll, describe, expect, it } from "vitest";
-import { runNode } from "../../harness/run-program.js";
+import { runNode } from "../../harness/run-program.ts";
 
 /** How long the other thread is kept busy, in successive attempts. */
 const BUSY_MS = [1_000, 4_000, 16_000];

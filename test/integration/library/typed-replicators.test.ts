@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import type * as api from "../../../pkg/api/index.js";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { untilPeersFollow, untilReplicating, untilServing } from "../../harness/readiness.js";
-import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
+import type * as api from "../../../pkg/api/index.ts";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { untilPeersFollow, untilReplicating, untilServing } from "../../harness/readiness.ts";
+import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.ts";
 
 const library: typeof api = await import(bundleUrl("index"));
 

@@ -4,8 +4,8 @@ import { writeFileSync } from "node:fs";
 import path from "node:path";
 import { createInterface } from "node:readline";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { ROOT } from "../../harness/nornicd.js";
+import { testDirectory } from "../../harness/access.ts";
+import { ROOT } from "../../harness/nornicd.ts";
 
 const PROGRAM = `
   import { createRequire } from "node:module";

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { createReplicator, loadConfig, storage as room } from "../../harness/library.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { createReplicator, loadConfig, storage as room } from "../../harness/library.ts";
 
 const { createMemoryStorage, encodeOperations, openSqliteStorage } = room;
 

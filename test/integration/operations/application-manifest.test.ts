@@ -9,14 +9,14 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { promisify } from "node:util";
 import { expect, it, onTestFinished } from "vitest";
 import { parseAllDocuments } from "yaml";
-import { parseRunOptions } from "../../../cmd/run/command-line.js";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { loadConfig } from "../../../pkg/config/index.js";
-import { FILE_LIMITS } from "../../../pkg/files/limits.js";
-import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
-import { testDirectory } from "../../harness/access.js";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { parseRunOptions } from "../../../cmd/run/command-line.ts";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { loadConfig } from "../../../pkg/config/index.ts";
+import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
+import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 import {
   exampleProject,
   readExample,
@@ -24,11 +24,11 @@ import {
   startMember,
   upload,
   workOnVolume,
-} from "../../harness/runbooks/example-application.js";
-import { until } from "../../harness/until.js";
-import { expectHealthy } from "../../harness/verdicts.js";
-import { repetition } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/runbooks/example-application.ts";
+import { until } from "../../harness/until.ts";
+import { expectHealthy } from "../../harness/verdicts.ts";
+import { repetition } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const DOCKERFILE = readExample("Dockerfile");
 const COMMAND = JSON.parse(DOCKERFILE.split("\nCMD ")[1]);

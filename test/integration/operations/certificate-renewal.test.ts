@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { writeFileSync } from "node:fs";
 import { connect } from "node:tls";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { testDirectory } from "../../harness/access.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { doctorOf } from "../../harness/verdicts.js";
+import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { doctorOf } from "../../harness/verdicts.ts";
 
 const fingerprintOf = ({ cert }) => new X509Certificate(cert).fingerprint;
 const day = (offset: number) => new Date(Date.now() + offset * 86_400_000);

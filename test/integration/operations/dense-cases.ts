@@ -14,8 +14,8 @@ import {
   postgres,
   type Target,
   webSocket,
-} from "../../support/dense-input.js";
-import { messageOf, requests } from "../../support/sql/bare-connection.js";
+} from "../../support/dense-input.ts";
+import { messageOf, requests } from "../../support/sql/bare-connection.ts";
 
 export type Listener = "http" | "admin" | "bolt" | "sql" | "hrana" | "peer";
 

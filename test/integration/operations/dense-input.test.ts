@@ -15,11 +15,11 @@ import {
   LocalCluster,
   loopbackAddresses,
   numberedIds,
-} from "../../../cmd/testing/launcher/index.js";
-import { MEMORY_BUDGET_BYTES_MIN } from "../../../pkg/base/memory-plan.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.js";
-import { untilOk } from "../../harness/readiness.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { MEMORY_BUDGET_BYTES_MIN } from "../../../pkg/base/memory-plan.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.ts";
+import { untilOk } from "../../harness/readiness.ts";
 import {
   fill,
   http,
@@ -29,16 +29,16 @@ import {
   type Sender,
   type Target,
   tokenOf,
-} from "../../support/dense-input.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { requests } from "../../support/sql/bare-connection.js";
+} from "../../support/dense-input.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
+import { requests } from "../../support/sql/bare-connection.ts";
 import {
   type DenseCase,
   executeSql,
   GRAPH_CASES,
   type Listener,
   SQLITE_CASES,
-} from "./dense-cases.js";
+} from "./dense-cases.ts";
 
 vi.setConfig({ testTimeout: repeated(300_000, 600_000), hookTimeout: 120_000 });
 

@@ -3,23 +3,23 @@
 import { mkdirSync, readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { testDirectory } from "../../harness/access.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD, ROOT } from "../../harness/nornicd.js";
-import { KEYS, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { codeBlocks } from "../../harness/runbooks/markdown.js";
-import { type DeployedNode, doctorOf, expectHealthy } from "../../harness/verdicts.js";
+import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { testDirectory } from "../../harness/access.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICD, ROOT } from "../../harness/nornicd.ts";
+import { KEYS, SeaweedProcess } from "../../harness/peers/seaweed-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { codeBlocks } from "../../harness/runbooks/markdown.ts";
+import { type DeployedNode, doctorOf, expectHealthy } from "../../harness/verdicts.ts";
 import {
   composeNodes,
   IMAGE,
   kubernetesNodes,
   read,
   TLS_CONTAINER,
-} from "../../support/deploy-examples.js";
-import { repetition } from "../../support/lane-sampling.js";
+} from "../../support/deploy-examples.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 type Environment = Record<string, string>;
 

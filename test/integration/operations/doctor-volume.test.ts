@@ -1,8 +1,8 @@
 import { spawnSync } from "node:child_process";
 import { expect, it } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { testDirectory } from "../../harness/access.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 it.for([
   ["size=16k", /ENOSPC.*\n +next: free disk space/],

@@ -16,11 +16,11 @@ import path from "node:path";
 import { build } from "esbuild";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { directoryHashes } from "../../harness/directory-hashes.js";
-import { ROOT, startNornicd } from "../../harness/nornicd.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { runNornicd } from "../../harness/run-program.js";
-import { BOLT_AND_SQL, listenersOf } from "../../harness/workloads/recorded-queries.js";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
+import { ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { runNornicd } from "../../harness/run-program.ts";
+import { BOLT_AND_SQL, listenersOf } from "../../harness/workloads/recorded-queries.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "failed-start-"));
 const at = (name: string) => path.join(folder, name);

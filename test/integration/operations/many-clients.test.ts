@@ -13,9 +13,9 @@ import {
   vi,
 } from "vitest";
 import { WebSocket } from "ws";
-import { REQUESTS } from "../../../pkg/database/frontend/bolt/requests.js";
-import { MessageWriter } from "../../../pkg/storage/values/index.js";
-import { httpRequest } from "../../harness/http-request.js";
+import { REQUESTS } from "../../../pkg/database/frontend/bolt/requests.ts";
+import { MessageWriter } from "../../../pkg/storage/values/index.ts";
+import { httpRequest } from "../../harness/http-request.ts";
 import {
   type BudgetedNode,
   type Call,
@@ -28,18 +28,18 @@ import {
   stallHttp,
   startBudgeted,
   times,
-} from "../../harness/overload.js";
+} from "../../harness/overload.ts";
 import {
   connectSql,
   QUERY_LISTENERS,
   type QueryPorts,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
-import { until } from "../../harness/until.js";
-import { bytesOf, HANDSHAKE, MANIFEST_CHOICE } from "../../support/bolt/bare-connection.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
-import { requests, STARTUP } from "../../support/sql/bare-connection.js";
+} from "../../harness/query-clients.ts";
+import { until } from "../../harness/until.ts";
+import { bytesOf, HANDSHAKE, MANIFEST_CHOICE } from "../../support/bolt/bare-connection.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { requests, STARTUP } from "../../support/sql/bare-connection.ts";
 
 vi.setConfig({ testTimeout: 150_000, hookTimeout: 120_000 });
 

@@ -7,16 +7,16 @@ import type { Driver } from "neo4j-driver";
 import type pg from "pg";
 import postgres from "postgres";
 import { afterAll, afterEach, beforeAll, expect, it, onTestFinished } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
 import {
   connectBolt,
   connectSql,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/query-clients.ts";
+import { until } from "../../harness/until.ts";
 
 const MIB = 1024 * 1024;
 /** Small, so that modest requests reach its limits, and large enough not to be under pressure. */

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { HaPair } from "../../harness/ha-pair.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "mode-change-"));
 const members = new Map<string, Nornicd>();

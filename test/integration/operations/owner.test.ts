@@ -12,12 +12,12 @@ import {
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { startContained, twoContainersLoop } from "../../harness/faults/containers.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { ROOT, startNornicd } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { runNornicd } from "../../harness/run-program.js";
+import { startContained, twoContainersLoop } from "../../harness/faults/containers.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { runNornicd } from "../../harness/run-program.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-owner-"));
 const at = (name: string) => path.join(folder, name);

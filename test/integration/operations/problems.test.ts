@@ -2,15 +2,15 @@ import { readdirSync, renameSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { defineStateMachine, type Mode } from "../../../pkg/api/index.js";
-import { defined } from "../../guarantees/drivers/defined.js";
-import type { Driver } from "../../guarantees/drivers/driver.js";
-import { sqlite } from "../../guarantees/drivers/sqlite.js";
-import { Cluster } from "../../guarantees/harness/cluster.js";
-import { type Setup, SINGLE_THREAD } from "../../guarantees/harness/guarantee.js";
-import type { TestNode } from "../../guarantees/harness/node.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+import { defineStateMachine, type Mode } from "../../../pkg/api/index.ts";
+import { defined } from "../../guarantees/drivers/defined.ts";
+import type { Driver } from "../../guarantees/drivers/driver.ts";
+import { sqlite } from "../../guarantees/drivers/sqlite.ts";
+import { Cluster } from "../../guarantees/harness/cluster.ts";
+import { type Setup, SINGLE_THREAD } from "../../guarantees/harness/guarantee.ts";
+import type { TestNode } from "../../guarantees/harness/node.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 async function deploy(
   mode: Mode,

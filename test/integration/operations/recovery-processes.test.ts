@@ -8,13 +8,13 @@ import {
   type Environment,
   loopbackAddresses,
   numberedIds,
-} from "../../../cmd/testing/launcher/index.js";
-import { corruptFile, corruptRecord } from "../../harness/corrupt-files.js";
-import { DoctoredCluster } from "../../harness/doctored-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { repetition } from "../../support/lane-sampling.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { corruptFile, corruptRecord } from "../../harness/corrupt-files.ts";
+import { DoctoredCluster } from "../../harness/doctored-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL, NORNICD } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 async function deploy(
   size: number,

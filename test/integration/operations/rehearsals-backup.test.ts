@@ -3,11 +3,11 @@
 import { randomUUID } from "node:crypto";
 import { writeFileSync } from "node:fs";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { Mode } from "../../../pkg/api/index.js";
-import type { Cluster } from "../../guarantees/harness/cluster.js";
-import { BUCKET, KEYS, READER_KEY, SeaweedProcess } from "../../harness/peers/seaweed-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { repetition } from "../../support/lane-sampling.js";
+import type { Mode } from "../../../pkg/api/index.ts";
+import type { Cluster } from "../../guarantees/harness/cluster.ts";
+import { BUCKET, KEYS, READER_KEY, SeaweedProcess } from "../../harness/peers/seaweed-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 import {
   addFiles,
   expectSurvival,
@@ -16,7 +16,7 @@ import {
   problemsOf,
   restore,
   untilUploaded,
-} from "./rehearsed-events.js";
+} from "./rehearsed-events.ts";
 
 const ID_FILE = "NORNICDB_BACKUP_S3_ACCESS_KEY_ID_FILE";
 const SECRET_FILE = "NORNICDB_BACKUP_S3_SECRET_ACCESS_KEY_FILE";

@@ -2,8 +2,8 @@
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { doctorOf } from "../../harness/verdicts.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { doctorOf } from "../../harness/verdicts.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 import {
   addFiles,
   doctor,
@@ -11,7 +11,7 @@ import {
   loseLeader,
   prepare,
   problemsOf,
-} from "./rehearsed-events.js";
+} from "./rehearsed-events.ts";
 
 const TOKEN = "token-of-the-operator";
 const FILES = {

@@ -2,20 +2,20 @@
 
 import { writeFileSync } from "node:fs";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { openArbiter } from "../../../pkg/replication/arbiter/index.js";
-import type { TlsOptions } from "../../../pkg/runtime/index.js";
-import { nodeHttpClient, systemTimers } from "../../../pkg/runtime/node/index.js";
-import type { Cluster } from "../../guarantees/harness/cluster.js";
-import type { TestNode } from "../../guarantees/harness/node.js";
+import { openArbiter } from "../../../pkg/replication/arbiter/index.ts";
+import type { TlsOptions } from "../../../pkg/runtime/index.ts";
+import { nodeHttpClient, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import type { Cluster } from "../../guarantees/harness/cluster.ts";
+import type { TestNode } from "../../guarantees/harness/node.ts";
 import {
   type CertificateTraits,
   issueCertificate,
   makeAuthority,
-} from "../../harness/certificates.js";
-import { EtcdProcess } from "../../harness/peers/etcd-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { doctor, expectSurvival, prepare, problemsOf } from "./rehearsed-events.js";
+} from "../../harness/certificates.ts";
+import { EtcdProcess } from "../../harness/peers/etcd-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
+import { doctor, expectSurvival, prepare, problemsOf } from "./rehearsed-events.ts";
 
 describe("a renewed certificate", async () => {
   const authority = await makeAuthority("ours");

@@ -2,13 +2,13 @@
 
 import { writeFileSync } from "node:fs";
 import { expect, onTestFinished } from "vitest";
-import type { Mode } from "../../../pkg/api/index.js";
-import { defined } from "../../guarantees/drivers/defined.js";
-import type { Content } from "../../guarantees/drivers/driver.js";
-import { Cluster } from "../../guarantees/harness/cluster.js";
-import type { TestNode } from "../../guarantees/harness/node.js";
-import { type DeployedNode, doctorOf, expectHealthy } from "../../harness/verdicts.js";
-import { run } from "../../support/nornicctl.js";
+import type { Mode } from "../../../pkg/api/index.ts";
+import { defined } from "../../guarantees/drivers/defined.ts";
+import type { Content } from "../../guarantees/drivers/driver.ts";
+import { Cluster } from "../../guarantees/harness/cluster.ts";
+import type { TestNode } from "../../guarantees/harness/node.ts";
+import { type DeployedNode, doctorOf, expectHealthy } from "../../harness/verdicts.ts";
+import { run } from "../../support/nornicctl.ts";
 
 /** A cluster with a backup, whose members have not started. */
 export async function prepare(mode: Mode, more = {}): Promise<Cluster> {

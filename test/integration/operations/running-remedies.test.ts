@@ -9,13 +9,13 @@ import {
   type Environment,
   loopbackAddresses,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { DoctoredCluster } from "../../harness/doctored-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { bundleUrl, NORNICD } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { DoctoredCluster } from "../../harness/doctored-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { bundleUrl, NORNICD } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 /** Its state depends on the node, and it throws at `poison`. A message is a command, or `read`. */
 const APPLICATION = `

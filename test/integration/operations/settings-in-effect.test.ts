@@ -1,13 +1,13 @@
 import { once } from "node:events";
 import { type AddressInfo, connect, createServer } from "node:net";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { Mode, ReplicationError, Replicator } from "../../../pkg/api/index.js";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { clusterEnvironments, type Environment } from "../../harness/embedded-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { startNornicd } from "../../harness/nornicd.js";
-import { untilReplicating } from "../../harness/readiness.js";
-import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.js";
+import type { Mode, ReplicationError, Replicator } from "../../../pkg/api/index.ts";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { clusterEnvironments, type Environment } from "../../harness/embedded-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
+import { untilReplicating } from "../../harness/readiness.ts";
+import { put, replicators, type TestNode, WAIT } from "../../harness/replicators.ts";
 
 const ALL = { NORNICDB_CLUSTER_WRITE_CONSISTENCY: "ALL" };
 const JOINING = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "false" };

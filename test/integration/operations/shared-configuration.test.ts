@@ -1,11 +1,11 @@
 /** Machines in network namespaces, which have the same configuration file and /etc/hosts. */
 
 import { expect, it, onTestFinished } from "vitest";
-import { NetworkLab } from "../../chaos/support/network-lab.js";
-import { NORNICCTL, NORNICD } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { Runbook } from "../../harness/runbooks/runbook.js";
-import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
+import { NetworkLab } from "../../chaos/support/network-lab.ts";
+import { NORNICCTL, NORNICD } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { Runbook } from "../../harness/runbooks/runbook.ts";
+import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.ts";
 
 /** The file of the deployment page, with relative paths, a named database and no backup. */
 const CONFIGURATION = new Runbook("docs/operations/deploy.md", { cwd: "." })

@@ -6,17 +6,17 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { GatedNetwork } from "../../../cmd/testing/gated-network.js";
-import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
-import type { SqliteDatabase } from "../../../pkg/api/sqlite.js";
-import { sqliteFile } from "../../../pkg/data-dir/layout.js";
-import type { Network, Stream } from "../../../pkg/runtime/index.js";
-import { scriptOf } from "../../guarantees/cases/salvage.js";
-import { sqlite } from "../../guarantees/drivers/sqlite.js";
-import { TestNode } from "../../guarantees/harness/node.js";
-import { repetition } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+import { GatedNetwork } from "../../../cmd/testing/gated-network.ts";
+import { loopbackAddresses, nodeEnvironment } from "../../../cmd/testing/launcher/index.ts";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
+import type { SqliteDatabase } from "../../../pkg/api/sqlite.ts";
+import { sqliteFile } from "../../../pkg/data-dir/layout.ts";
+import type { Network, Stream } from "../../../pkg/runtime/index.ts";
+import { scriptOf } from "../../guarantees/cases/salvage.ts";
+import { sqlite } from "../../guarantees/drivers/sqlite.ts";
+import { TestNode } from "../../guarantees/harness/node.ts";
+import { repetition } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const SCHEMA = `
   CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER);

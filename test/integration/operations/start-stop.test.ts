@@ -5,10 +5,10 @@ import { connect, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD, type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { runNornicd } from "../../harness/run-program.js";
-import { ignoreUnavailable } from "../../harness/until.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICD, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { runNornicd } from "../../harness/run-program.ts";
+import { ignoreUnavailable } from "../../harness/until.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornicd-start-"));
 const running = new Set<Nornicd>();

@@ -1,11 +1,11 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { codeBlocks } from "../../harness/runbooks/markdown.js";
-import { SystemdMachine } from "../../harness/runbooks/systemd-machine.js";
-import { untilSucceeds } from "../../harness/until.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { codeBlocks } from "../../harness/runbooks/markdown.ts";
+import { SystemdMachine } from "../../harness/runbooks/systemd-machine.ts";
+import { untilSucceeds } from "../../harness/until.ts";
 
 const PAGE = "docs/database/operations.md";
 const OPTIONS = requires("namespaces", "cgroup2", "systemd", "ip", "curl", "openssl");

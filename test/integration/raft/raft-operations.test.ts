@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { getJson, httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { type ProgramResult, runNode } from "../../harness/run-program.js";
-import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
+import { getJson, httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { type ProgramResult, runNode } from "../../harness/run-program.ts";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.ts";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-operations-"));

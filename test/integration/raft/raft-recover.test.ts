@@ -2,11 +2,11 @@ import { mkdtempSync, readFileSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL, startNornicd } from "../../harness/nornicd.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-recover-"));

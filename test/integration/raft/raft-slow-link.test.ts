@@ -2,10 +2,10 @@ import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { RegionProxy } from "../../harness/faults/region-proxy.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { RegionProxy } from "../../harness/faults/region-proxy.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
 
 const BYTES = 4_000_000;
 const BASE64_BYTES = (BYTES * 4) / 3;

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { Clients } from "../../chaos/support/clients.js";
-import { finalCheck } from "../../chaos/support/final-check.js";
-import { loseLeaders, spread } from "../../chaos/support/leader-kills.js";
-import { ChaosCluster } from "../../chaos/support/raft-cluster.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
+import { Clients } from "../../chaos/support/clients.ts";
+import { finalCheck } from "../../chaos/support/final-check.ts";
+import { loseLeaders, spread } from "../../chaos/support/leader-kills.ts";
+import { ChaosCluster } from "../../chaos/support/raft-cluster.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
 
 const ROUNDS = repeated(1, 2);
 

@@ -2,20 +2,20 @@ import { writeFileSync } from "node:fs";
 import { join } from "node:path";
 import neo4j from "neo4j-driver";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import type { Graph } from "../../../pkg/api/index.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import type { Graph } from "../../../pkg/api/index.ts";
 import {
   type Environment,
   type LogLine,
   recordingLogger,
   regionEnvironments,
-} from "../../harness/embedded-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { untilServing } from "../../harness/readiness.js";
-import { WAIT } from "../../harness/replicators.js";
-import { runNode } from "../../harness/run-program.js";
+} from "../../harness/embedded-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openGraph } from "../../harness/library.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { untilServing } from "../../harness/readiness.ts";
+import { WAIT } from "../../harness/replicators.ts";
+import { runNode } from "../../harness/run-program.ts";
 
 const [ADMIN, WRITER] = ["administering-0123456789", "writing-0123456789"];
 const RESOLVE = "CALL nornic.conflicts.resolve($id, $choice)";

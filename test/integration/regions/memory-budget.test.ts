@@ -1,14 +1,14 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../../harness/access.js";
+import { testDirectory } from "../../harness/access.ts";
 import {
   connectBolt,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { repetition } from "../../support/lane-sampling.js";
+} from "../../harness/query-clients.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 const MIB = 1024 * 1024;
 const REFUSAL = /not applied.*NORNICDB_MEMORY_BYTES.*smaller batches.*IN TRANSACTIONS/;

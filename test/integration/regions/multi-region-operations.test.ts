@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { runNode } from "../../harness/run-program.js";
-import { until, untilSucceeds } from "../../harness/until.js";
-import { CounterWorkload } from "../../harness/workloads/counter-workload.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until, untilSucceeds } from "../../harness/until.ts";
+import { CounterWorkload } from "../../harness/workloads/counter-workload.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 let folder: string;
 let regions: RegionsCluster;

@@ -2,9 +2,9 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { type Json, RegionsCluster, type RegionsOptions } from "../../harness/regions-cluster.js";
-import { repeatUntil, until } from "../../harness/until.js";
-import { ALL_PROTOCOLS, boltDriver, sqlClient } from "../../harness/users.js";
+import { type Json, RegionsCluster, type RegionsOptions } from "../../harness/regions-cluster.ts";
+import { repeatUntil, until } from "../../harness/until.ts";
+import { ALL_PROTOCOLS, boltDriver, sqlClient } from "../../harness/users.ts";
 
 const TWO = { eu: 1, us: 1 };
 const SILENT_LOOKS = 10;

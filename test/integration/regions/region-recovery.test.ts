@@ -3,12 +3,12 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { untilWritable } from "../../harness/readiness.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
-import { CounterWorkload } from "../../harness/workloads/counter-workload.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { untilWritable } from "../../harness/readiness.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
+import { CounterWorkload } from "../../harness/workloads/counter-workload.ts";
 
 let folder: string;
 let regions: RegionsCluster;

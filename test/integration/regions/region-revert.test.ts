@@ -2,16 +2,16 @@ import { copyFileSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it, onTestFinished } from "vitest";
-import { openGraph, type ReplicationError } from "../../../pkg/api/index.js";
-import { openRegionStorage } from "../../../pkg/storage/index.js";
-import { inspectStore } from "../../../pkg/storage/inspect-store.js";
-import { directoryHashes } from "../../harness/directory-hashes.js";
-import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { runNode, runNornicd } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
-import { run } from "../../support/nornicctl.js";
+import { openGraph, type ReplicationError } from "../../../pkg/api/index.ts";
+import { openRegionStorage } from "../../../pkg/storage/index.ts";
+import { inspectStore } from "../../../pkg/storage/inspect-store.ts";
+import { directoryHashes } from "../../harness/directory-hashes.ts";
+import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { runNode, runNornicd } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 /*
  * Fixtures written by 12f5ee3. `converted` is a standalone directory with a uniqueness constraint and

@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
-import { type Json, RegionsCluster } from "../../harness/regions-cluster.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
-import { AT_FULL_SCALE } from "../../support/lane-sampling.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { type Json, RegionsCluster } from "../../harness/regions-cluster.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
+import { AT_FULL_SCALE } from "../../support/lane-sampling.ts";
 
 interface Sale {
   readonly user: string;

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { openRegionStorage } from "../../../pkg/api/storage.js";
-import type { RegionId } from "../../../pkg/base/index.js";
-import { RegionAccess } from "../../../pkg/replication/multi-region/region-access.js";
-import { scan } from "../../../pkg/replication/multi-region/verify/scan.js";
-import type { RegionQuery, RegionResults } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { openStateLog } from "../../compat/formats/state-log.js";
+import { openRegionStorage } from "../../../pkg/api/storage.ts";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import { RegionAccess } from "../../../pkg/replication/multi-region/region-access.ts";
+import { scan } from "../../../pkg/replication/multi-region/verify/scan.ts";
+import type { RegionQuery, RegionResults } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { openStateLog } from "../../compat/formats/state-log.ts";
 
 const EU = "eu" as RegionId;
 const US = "us" as RegionId;

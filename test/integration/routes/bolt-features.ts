@@ -1,8 +1,8 @@
 import neo4j from "neo4j-driver";
 import { expect, it, onTestFinished } from "vitest";
-import { runCypher } from "../../harness/query-clients.js";
-import { boltDriver } from "../../harness/users.js";
-import { type CurrentRoute, clientsOf, openElsewhere, ROOT_USER, unique } from "./route.js";
+import { runCypher } from "../../harness/query-clients.ts";
+import { boltDriver } from "../../harness/users.ts";
+import { type CurrentRoute, clientsOf, openElsewhere, ROOT_USER, unique } from "./route.ts";
 
 export function boltFeatures(route: CurrentRoute): void {
   const connect = async (node: { readonly url: string } = route()) => {

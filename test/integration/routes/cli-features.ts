@@ -1,8 +1,8 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { type CurrentRoute, clientsOf, unique } from "./route.js";
+import { testDirectory } from "../../harness/access.ts";
+import { type CurrentRoute, clientsOf, unique } from "./route.ts";
 
 export function cliFeatures(route: CurrentRoute): void {
   it("nornicctl: adds, changes and removes a user", async () => {

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { readChanges } from "../../harness/http-request.js";
-import { untilSucceeds } from "../../harness/until.js";
-import { basic } from "../../harness/users.js";
-import { AS_ROOT, type CurrentRoute, clientsOf, unique } from "./route.js";
+import { readChanges } from "../../harness/http-request.ts";
+import { untilSucceeds } from "../../harness/until.ts";
+import { basic } from "../../harness/users.ts";
+import { AS_ROOT, type CurrentRoute, clientsOf, unique } from "./route.ts";
 
 const keyed = () => ({ "idempotency-key": unique("key") });
 

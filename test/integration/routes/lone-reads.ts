@@ -1,5 +1,5 @@
-import { boltDriver, sqlClient } from "../../harness/users.js";
-import { clientsOf, ROOT_USER } from "./route.js";
+import { boltDriver, sqlClient } from "../../harness/users.ts";
+import { clientsOf, ROOT_USER } from "./route.ts";
 
 const CYPHER = "MATCH (n:Lone) RETURN n.v";
 const SQL = 'SELECT v FROM "Lone"';

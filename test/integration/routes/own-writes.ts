@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { boltDriver } from "../../harness/users.js";
-import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.js";
-import { connect } from "./sql-features.js";
+import { boltDriver } from "../../harness/users.ts";
+import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.ts";
+import { connect } from "./sql-features.ts";
 
 const ROUNDS = 5;
 

@@ -6,12 +6,12 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD, type Nornicd } from "../../harness/nornicd.js";
-import { untilWritable } from "../../harness/readiness.js";
-import { ALL_PROTOCOLS, basic } from "../../harness/users.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICD, type Nornicd } from "../../harness/nornicd.ts";
+import { untilWritable } from "../../harness/readiness.ts";
+import { ALL_PROTOCOLS, basic } from "../../harness/users.ts";
+import { run } from "../../support/nornicctl.ts";
 
 export const ROOT_USER = ["root", "password-of-root"] as const;
 export const AS_ROOT = basic(...ROOT_USER);

@@ -2,20 +2,20 @@
 
 import { readFileSync } from "node:fs";
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
-import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.js";
-import { requires } from "../../harness/prerequisites.js";
-import { untilWritable } from "../../harness/readiness.js";
-import { until } from "../../harness/until.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { boltFeatures } from "./bolt-features.js";
-import { cliFeatures } from "./cli-features.js";
-import { httpFeatures } from "./http-features.js";
-import { everywhere, overSql, readsThrough } from "./lone-reads.js";
-import { ownWrites } from "./own-writes.js";
-import { type CurrentRoute, clientsOf, type Route, startCluster, TX } from "./route.js";
-import { sqlFeatures } from "./sql-features.js";
-import { transactionFeatures } from "./transaction-features.js";
+import type { LocalCluster } from "../../../cmd/testing/launcher/index.ts";
+import { PROXY_NAMES, type RunningProxy, startProxy } from "../../harness/peers/proxies.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { untilWritable } from "../../harness/readiness.ts";
+import { until } from "../../harness/until.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
+import { boltFeatures } from "./bolt-features.ts";
+import { cliFeatures } from "./cli-features.ts";
+import { httpFeatures } from "./http-features.ts";
+import { everywhere, overSql, readsThrough } from "./lone-reads.ts";
+import { ownWrites } from "./own-writes.ts";
+import { type CurrentRoute, clientsOf, type Route, startCluster, TX } from "./route.ts";
+import { sqlFeatures } from "./sql-features.ts";
+import { transactionFeatures } from "./transaction-features.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const PAIR = IDS.slice(0, 2);

@@ -3,9 +3,9 @@ import { text } from "node:stream/consumers";
 import { pipeline } from "node:stream/promises";
 import postgres from "postgres";
 import { expect, it, onTestFinished } from "vitest";
-import { until } from "../../harness/until.js";
-import { sqlClient } from "../../harness/users.js";
-import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.js";
+import { until } from "../../harness/until.ts";
+import { sqlClient } from "../../harness/users.ts";
+import { type CurrentRoute, clientsOf, ROOT_USER, unique } from "./route.ts";
 
 export async function connect(node: { readonly url: string }) {
   const { client, error } = await sqlClient(node, ...ROOT_USER);

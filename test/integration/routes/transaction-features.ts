@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { until } from "../../harness/until.js";
-import { basic } from "../../harness/users.js";
-import { AS_ROOT, type CurrentRoute, clientsOf, openElsewhere, TX, unique } from "./route.js";
+import { until } from "../../harness/until.ts";
+import { basic } from "../../harness/users.ts";
+import { AS_ROOT, type CurrentRoute, clientsOf, openElsewhere, TX, unique } from "./route.ts";
 
 export function transactionFeatures(route: CurrentRoute): void {
   forwardingFeatures(route);

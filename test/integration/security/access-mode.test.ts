@@ -2,9 +2,9 @@ import { once } from "node:events";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { MessageWriter, type Value } from "../../../pkg/storage/values/index.js";
-import { send, startServingNode } from "../../harness/access.js";
-import { openGraph } from "../../harness/library.js";
+import { MessageWriter, type Value } from "../../../pkg/storage/values/index.ts";
+import { send, startServingNode } from "../../harness/access.ts";
+import { openGraph } from "../../harness/library.ts";
 
 const API = "/db/neo4j/query/v2";
 const statement = "CREATE (:M)";

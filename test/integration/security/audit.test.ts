@@ -5,12 +5,12 @@ import path from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { logged, testDirectory } from "../../harness/access.js";
-import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { openStateMachine } from "../../harness/library.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { logged, testDirectory } from "../../harness/access.ts";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openStateMachine } from "../../harness/library.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 import {
   ACCEPTED,
   ALL_PROTOCOLS,
@@ -19,8 +19,8 @@ import {
   REJECTED,
   signIn,
   sqlClient,
-} from "../../harness/users.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/users.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const ROOT = ["root", "s3cr3t😀of❤️root"] as const;
 const SECRET = "s3cr3t-Pa55";

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { handshake, type ServingNode, send, startServingNode } from "../../harness/access.js";
-import { openGraph } from "../../harness/library.js";
-import { WitnessProcess } from "../../harness/peers/witness-process.js";
+import { handshake, type ServingNode, send, startServingNode } from "../../harness/access.ts";
+import { openGraph } from "../../harness/library.ts";
+import { WitnessProcess } from "../../harness/peers/witness-process.ts";
 
 type Headers = Record<string, string>;
 const FIREFOX = "Mozilla/5.0 (X11; Linux x86_64; rv:128.0) Gecko/20100101 Firefox/128.0";

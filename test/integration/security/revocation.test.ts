@@ -7,14 +7,14 @@ import neo4j from "neo4j-driver";
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
 import { WebSocket } from "ws";
-import { MessageWriter } from "../../../pkg/storage/values/index.js";
+import { MessageWriter } from "../../../pkg/storage/values/index.ts";
 import {
   logged,
   type ServingNode,
   send,
   startServingNode,
   testDirectory,
-} from "../../harness/access.js";
+} from "../../harness/access.ts";
 
 const TX = "/db/neo4j/query/v2/tx";
 const tokenOf = (name: string) => `token-of-${name}-0123456789`;

@@ -2,14 +2,14 @@ import { mkdtempSync, readdirSync, readFileSync, statSync, writeFileSync } from 
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { logged, testDirectory } from "../../harness/access.js";
-import { HaPair } from "../../harness/ha-pair.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { untilOk, untilWritable } from "../../harness/readiness.js";
-import { RegionsCluster } from "../../harness/regions-cluster.js";
-import { until } from "../../harness/until.js";
+import { logged, testDirectory } from "../../harness/access.ts";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { untilOk, untilWritable } from "../../harness/readiness.ts";
+import { RegionsCluster } from "../../harness/regions-cluster.ts";
+import { until } from "../../harness/until.ts";
 import {
   ACCEPTED,
   ALL_PROTOCOLS,
@@ -18,8 +18,8 @@ import {
   REJECTED,
   signIn,
   sqlClient,
-} from "../../harness/users.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/users.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const ROOT_TOKEN = "token-of-root-0123456789";

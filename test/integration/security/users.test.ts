@@ -2,10 +2,10 @@ import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { startServingNode, testDirectory } from "../../harness/access.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { openGraph } from "../../harness/library.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { startServingNode, testDirectory } from "../../harness/access.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { openGraph } from "../../harness/library.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
 import {
   ACCEPTED,
   ALL_PROTOCOLS,
@@ -14,8 +14,8 @@ import {
   REJECTED,
   signIn,
   sqlClient,
-} from "../../harness/users.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../harness/users.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const ROOT = ["root", "password-of-root"] as const;
 const SECRET = "s3cr3t-Pa55";

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { ALL_PROTOCOLS, basic, sqlClient } from "../../harness/users.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { ALL_PROTOCOLS, basic, sqlClient } from "../../harness/users.ts";
 
 const PASSWORD = "long-password";
 const SCHEMA = `create schema "Other";

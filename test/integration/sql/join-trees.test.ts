@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { seededRandom } from "../../support/index.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { openSqlFixture } from "../../support/sql/sql-fixture.js";
-import { dialFixture, dialPostgres, replay } from "../../support/sql/wire-client.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { seededRandom } from "../../support/index.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { openSqlFixture } from "../../support/sql/sql-fixture.ts";
+import { dialFixture, dialPostgres, replay } from "../../support/sql/wire-client.ts";
 
 const COUNT = Number(process.env.SQL_COUNT ?? repeated(100, 300));
 

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { connectSql } from "../../harness/query-clients.js";
-import { commandOf, EngineFixture } from "../../support/sql/engine-fixture.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { connectSql } from "../../harness/query-clients.ts";
+import { commandOf, EngineFixture } from "../../support/sql/engine-fixture.ts";
 
 const SETUP = [
   "CREATE TABLE t (id int PRIMARY KEY, v int)",

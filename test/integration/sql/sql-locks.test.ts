@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import pg from "pg";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { startServingNode, testDirectory } from "../../harness/access.js";
-import { healthOf, httpRequest } from "../../harness/http-request.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import { startServingNode, testDirectory } from "../../harness/access.ts";
+import { healthOf, httpRequest } from "../../harness/http-request.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
 
 type Run = (text: string) => Promise<unknown[]>;
 

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/free-ports.js";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
+import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
 
 const dataDir = mkdtempSync(`${tmpdir()}/sql-memory-`);
 let node: Nornicd;

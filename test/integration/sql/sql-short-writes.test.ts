@@ -1,6 +1,6 @@
 import pg from "pg";
 import { expect, it, onTestFinished } from "vitest";
-import { startServingNode } from "../../harness/access.js";
+import { startServingNode } from "../../harness/access.ts";
 
 // A repeated write may run on a snapshot that lacks the latest commits. Each statement below first
 // succeeds on untouched rows, and then depends on the write just before it.

@@ -5,12 +5,12 @@ import path from "node:path";
 import { promisify } from "node:util";
 import pg from "pg";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { untilOk } from "../../harness/readiness.js";
-import { until, untilSucceeds } from "../../harness/until.js";
-import { pace } from "../../harness/workloads/pace.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { untilOk } from "../../harness/readiness.ts";
+import { until, untilSucceeds } from "../../harness/until.ts";
+import { pace } from "../../harness/workloads/pace.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 const run = promisify(execFile);
 const folder = mkdtempSync(path.join(tmpdir(), "sql-tables-"));

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { openSqlFixture } from "../../support/sql/sql-fixture.js";
-import { temporalStatements } from "../../support/sql/temporal-statements.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { openSqlFixture } from "../../support/sql/sql-fixture.ts";
+import { temporalStatements } from "../../support/sql/temporal-statements.ts";
 import {
   dialFixture,
   dialPostgres,
@@ -10,7 +10,7 @@ import {
   replay,
   TRANSCRIPTS,
   writeTranscript,
-} from "../../support/sql/wire-client.js";
+} from "../../support/sql/wire-client.ts";
 
 const SEED = Number(process.env.SQL_SEED ?? 1);
 const COUNT = Number(process.env.SQL_COUNT ?? 1_000);

@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-fixture.js";
-import { dialFixture, dialPostgres, WireClient } from "../../support/sql/wire-client.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-fixture.ts";
+import { dialFixture, dialPostgres, WireClient } from "../../support/sql/wire-client.ts";
 
 const SCHEMA = `
   CREATE TABLE a (k int PRIMARY KEY, x int, spare int);

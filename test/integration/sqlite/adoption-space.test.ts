@@ -2,10 +2,10 @@ import { chmodSync, readdirSync, statSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { requires } from "../../harness/prerequisites.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const MIB = 1024 * 1024;
 const COUNT = "SELECT count(*) AS n FROM t";

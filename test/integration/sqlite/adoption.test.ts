@@ -1,9 +1,9 @@
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { Scans } from "../../../pkg/sqlite/replica/scans.js";
-import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { BUILT, open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import { Scans } from "../../../pkg/sqlite/replica/scans.ts";
+import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.ts";
+import { BUILT, open, scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const TABLE = "CREATE TABLE t (price)";
 

@@ -7,13 +7,13 @@ import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { Client } from "../../../cmd/nornicctl/client.js";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { linkedProject } from "../../harness/runbooks/project.js";
-import { until } from "../../harness/until.js";
-import { run } from "../../support/nornicctl.js";
+import { Client } from "../../../cmd/nornicctl/client.ts";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { linkedProject } from "../../harness/runbooks/project.ts";
+import { until } from "../../harness/until.ts";
+import { run } from "../../support/nornicctl.ts";
 
 /** Evaluates each line of its input. */
 const APPLICATION = `

@@ -1,13 +1,13 @@
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
-import type { SqliteWrites, Transaction } from "../../../pkg/api/sqlite.js";
-import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { until } from "../../harness/until.js";
-import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
+import type { SqliteWrites, Transaction } from "../../../pkg/api/sqlite.ts";
+import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.ts";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.ts";
+import { until } from "../../harness/until.ts";
+import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 const INSERT = "INSERT INTO t (v) VALUES (random() || datetime('subsec')) RETURNING v";
 const migrations = ["ALTER TABLE t ADD COLUMN w", "INSERT INTO t (v) VALUES ('migrated')"];

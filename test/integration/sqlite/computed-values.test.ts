@@ -1,9 +1,9 @@
 import { readFileSync } from "node:fs";
 import { createClient } from "@libsql/client";
 import { expect, it, onTestFinished } from "vitest";
-import { testDirectory } from "../../harness/access.js";
-import { ROOT, startNornicd } from "../../harness/nornicd.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { testDirectory } from "../../harness/access.ts";
+import { ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 it("refuses a computed value beyond the budget, whose memory the manual exempts", async () => {
   const limits = readFileSync(`${ROOT}/docs/reference/limits.md`, "utf8");

@@ -1,13 +1,13 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
-import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
-import { Entries } from "../../contract/entries.js";
-import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { repeatUntil, until, untilSucceeds } from "../../harness/until.js";
-import { open, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { corruptIndex } from "../../support/sqlite/corrupt.js";
-import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.ts";
+import { Entries } from "../../contract/entries.ts";
+import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.ts";
+import { repeatUntil, until, untilSucceeds } from "../../harness/until.ts";
+import { open, type TestDatabase } from "../../support/sqlite/cluster.ts";
+import { corruptIndex } from "../../support/sqlite/corrupt.ts";
+import { command, Replica, sqlCommand } from "../../support/sqlite/replica.ts";
 
 const SCHEMA = "CREATE TABLE t (k); CREATE INDEX i ON t (k); INSERT INTO t VALUES ('needle')";
 

@@ -6,11 +6,11 @@ import path from "node:path";
 import { promisify } from "node:util";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
-import { REGISTER, ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
-import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { HARMFUL_TEMPORARIES, HARMLESS_TEMPORARIES } from "../../support/sqlite/temporaries.js";
+import { REGISTER, ROOT } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3, requires } from "../../harness/prerequisites.ts";
+import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { HARMFUL_TEMPORARIES, HARMLESS_TEMPORARIES } from "../../support/sqlite/temporaries.ts";
 
 const PROGRAM = path.join(ROOT, "test/harness/workloads/driver-statements.cjs");
 const DRIVERS = [

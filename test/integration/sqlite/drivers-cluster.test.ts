@@ -3,10 +3,10 @@
 import { pathToFileURL } from "node:url";
 import RealDatabase from "better-sqlite3";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { buildReleased } from "../../harness/released.js";
-import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { buildReleased } from "../../harness/released.ts";
+import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.ts";
 
 const SCHEMA = "CREATE TABLE t AS SELECT 0 AS n";
 const INCREMENT = "UPDATE t SET n = n + 1";

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { requires } from "../../harness/prerequisites.js";
-import { open } from "../../support/sqlite/cluster.js";
-import { driversOn, FILE, promised } from "../../support/sqlite/drivers.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { open } from "../../support/sqlite/cluster.ts";
+import { driversOn, FILE, promised } from "../../support/sqlite/drivers.ts";
 
 const VOLUME_MIB = 96;
 const NO_SPACE = { NORNICDB_DISK_RESERVE_BYTES: String(VOLUME_MIB * 2 ** 20) };

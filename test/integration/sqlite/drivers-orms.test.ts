@@ -3,8 +3,8 @@ import knex from "knex";
 import { Sequelize } from "sequelize";
 import { DataSource } from "typeorm";
 import { expect, it } from "vitest";
-import { repetition } from "../../support/lane-sampling.js";
-import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
+import { repetition } from "../../support/lane-sampling.ts";
+import { driversOnFollower, FILE } from "../../support/sqlite/drivers.ts";
 
 const KnexClient = createRequire(import.meta.url)("knex/lib/dialects/better-sqlite3");
 const INCREMENT = "UPDATE t SET n = n + 1";

@@ -1,9 +1,9 @@
 /** A transaction of a driver that has not written, beside other processes and across faults. */
 
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
-import { project, SHELL, shellOf } from "../../support/sqlite/project.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { driversOnFollower, FILE } from "../../support/sqlite/drivers.ts";
+import { project, SHELL, shellOf } from "../../support/sqlite/project.ts";
 
 const INSERT = "INSERT INTO t VALUES (1)";
 

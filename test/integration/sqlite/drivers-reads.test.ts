@@ -4,10 +4,10 @@ import { createRequire } from "node:module";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NODE_SQLITE3, requires } from "../../harness/prerequisites.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.ts";
 
 const plainFile = () => path.join(scratchDirectory(), "plain.db");
 const standalone = async () => driversOn((await clusterEnvironments("standalone"))[0]);

@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import { it } from "vitest";
-import { Machine } from "../../harness/supervised.js";
-import { scaled } from "../../support/lane-sampling.js";
-import { PRELOAD, project } from "../../support/sqlite/project.js";
+import { Machine } from "../../harness/supervised.ts";
+import { scaled } from "../../support/lane-sampling.ts";
+import { PRELOAD, project } from "../../support/sqlite/project.ts";
 
 const TERMINATED = new URL("../../harness/workloads/terminated-calls.cjs", import.meta.url);
 

@@ -4,9 +4,9 @@ import path from "node:path";
 import RealDatabase from "better-sqlite3";
 import { DataTypes, Sequelize } from "sequelize";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { driversOn, FILE, promised } from "../../support/sqlite/drivers.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { driversOn, FILE, promised } from "../../support/sqlite/drivers.ts";
 
 const withCode = (code: string) => expect.objectContaining({ code });
 const column = (db, sql = "SELECT v FROM t") => db.prepare(sql).pluck().all();

@@ -1,11 +1,11 @@
 import { randomBytes } from "node:crypto";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { Transaction } from "../../../pkg/api/sqlite.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { until } from "../../harness/until.js";
-import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { callAny, leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
+import type { Transaction } from "../../../pkg/api/sqlite.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { until } from "../../harness/until.ts";
+import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.ts";
+import { callAny, leaderOf, SqliteProcess } from "../../support/sqlite/node-process.ts";
 
 const migrations = [
   `CREATE TABLE t (id INTEGER PRIMARY KEY, v); CREATE VIRTUAL TABLE f USING fts5(a);

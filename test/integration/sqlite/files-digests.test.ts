@@ -1,9 +1,9 @@
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { stampOf, statOf } from "../../../pkg/files/disk/read-disk.js";
-import { problemsOf } from "../../../pkg/files/node/problems.js";
-import { Disk, FileLog } from "../../support/sqlite/file-members.js";
+import { stampOf, statOf } from "../../../pkg/files/disk/read-disk.ts";
+import { problemsOf } from "../../../pkg/files/node/problems.ts";
+import { Disk, FileLog } from "../../support/sqlite/file-members.ts";
 
 const FILE = "data/file";
 const IN_CHUNK = 270_000;

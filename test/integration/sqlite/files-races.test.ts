@@ -4,16 +4,16 @@ import { randomBytes } from "node:crypto";
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { SetAside } from "../../../pkg/files/disk/set-aside.js";
-import { FILE_LIMITS } from "../../../pkg/files/limits.js";
-import { PathReader } from "../../../pkg/files/thread/path-reader.js";
-import { stampToRecord } from "../../../pkg/files/thread/record.js";
-import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import { FILE_CHUNK_BYTES as CHUNK } from "../../../pkg/sqlite/format/files.js";
-import { requires } from "../../harness/prerequisites.js";
-import { override } from "../../simulation/accidents/override.js";
-import { Disk, FileLog } from "../../support/sqlite/file-members.js";
+import { SetAside } from "../../../pkg/files/disk/set-aside.ts";
+import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
+import { PathReader } from "../../../pkg/files/thread/path-reader.ts";
+import { stampToRecord } from "../../../pkg/files/thread/record.ts";
+import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import { FILE_CHUNK_BYTES as CHUNK } from "../../../pkg/sqlite/format/files.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { override } from "../../simulation/accidents/override.ts";
+import { Disk, FileLog } from "../../support/sqlite/file-members.ts";
 
 const limit = (limits) => onTestFinished(override(FILE_LIMITS, limits));
 

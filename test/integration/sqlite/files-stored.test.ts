@@ -2,18 +2,18 @@ import { createHash } from "node:crypto";
 import fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { FILE_LIMITS } from "../../../pkg/files/limits.js";
-import { seededRandom } from "../../../pkg/simulation/index.js";
-import { withConnection } from "../../../pkg/sqlite/file/connection.js";
-import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.js";
+import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
+import { withConnection } from "../../../pkg/sqlite/file/connection.ts";
+import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.ts";
 import {
   FILE_BLOCK_BYTES as BLOCK,
   FILE_CHUNK_BYTES as CHUNK,
-} from "../../../pkg/sqlite/format/files.js";
-import { override } from "../../simulation/accidents/override.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { Disk, FileLog } from "../../support/sqlite/file-members.js";
-import { command } from "../../support/sqlite/replica.js";
+} from "../../../pkg/sqlite/format/files.ts";
+import { override } from "../../simulation/accidents/override.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { Disk, FileLog } from "../../support/sqlite/file-members.ts";
+import { command } from "../../support/sqlite/replica.ts";
 
 const NAMES = ["a", "b", "c"];
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -22,12 +22,14 @@ const sumOf = (bytes: Buffer) =>
 
 /** Changes the leader's files, and plain buffers in the same way. */
 class Writer {
+  readonly disk: Disk;
+  readonly below: (bound: number) => number;
   readonly buffers = new Map<string, Buffer>();
 
-  constructor(
-    readonly disk: Disk,
-    readonly below: (bound: number) => number,
-  ) {}
+  constructor(disk: Disk, below: (bound: number) => number) {
+    this.disk = disk;
+    this.below = below;
+  }
 
   get sums(): Record<string, string> {
     return Object.fromEntries([...this.buffers].map(([name, bytes]) => [name, sumOf(bytes)]));

@@ -4,11 +4,11 @@ import { spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
-import { OPEN, PRINT, project, SERVE } from "../../support/sqlite/project.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
+import { OPEN, PRINT, project, SERVE } from "../../support/sqlite/project.ts";
 
 const FILES = {
   "print.cjs": OPEN + PRINT,

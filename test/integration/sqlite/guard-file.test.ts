@@ -2,12 +2,12 @@ import { execFileSync, spawnSync } from "node:child_process";
 import * as fs from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { until } from "../../harness/until.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { until } from "../../harness/until.ts";
 import {
   OPEN,
   PRELOAD,
@@ -16,7 +16,7 @@ import {
   SERVE,
   SHELL,
   shellOf,
-} from "../../support/sqlite/project.js";
+} from "../../support/sqlite/project.ts";
 
 const WRITE = `${OPEN} db.exec("INSERT INTO t VALUES ('new')"); ${PRINT}`;
 const REOPEN = `require("better-sqlite3")("app.db") && "ok"`;

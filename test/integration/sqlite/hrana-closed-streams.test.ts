@@ -6,11 +6,11 @@ import path from "node:path";
 import { type Client, createClient } from "@libsql/client";
 import Libsql from "libsql";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { recordingLogger } from "../../harness/embedded-cluster.js";
-import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.js";
-import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
-import { roundRobin } from "../../support/sqlite/round-robin.js";
+import { recordingLogger } from "../../harness/embedded-cluster.ts";
+import { BLOB_SCHEMA, BLOB_STATEMENTS } from "../../support/sqlite/blob-patterns.ts";
+import { scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.ts";
+import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.ts";
+import { roundRobin } from "../../support/sqlite/round-robin.ts";
 
 const OFF = "PRAGMA foreign_keys = OFF";
 const ON = "PRAGMA foreign_keys = ON";

@@ -4,14 +4,14 @@ import path from "node:path";
 import Database from "better-sqlite3";
 import { Agent, fetch } from "undici";
 import { expect, it, onTestFinished } from "vitest";
-import { spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { loadConfig } from "../../../pkg/config/load.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
+import { spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { loadConfig } from "../../../pkg/config/load.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.ts";
 
 it("nornicd sqlite serves an existing file over TLS, and rereads its tokens", async () => {
   const cwd = scratchDirectory();

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { pipeline } from "../../support/sqlite/hrana.js";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { pipeline } from "../../support/sqlite/hrana.ts";
 
 const TRUE = { type: "ok", step: 0 };
 const FALSE = { type: "ok", step: 1 };

@@ -3,11 +3,11 @@ import { MessagePort } from "node:worker_threads";
 import { createClient } from "@libsql/client";
 import Libsql from "libsql";
 import { expect, it, vi } from "vitest";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
-import type { Transaction } from "../../../pkg/api/sqlite.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { until } from "../../harness/until.js";
-import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
+import type { Transaction } from "../../../pkg/api/sqlite.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { until } from "../../harness/until.ts";
+import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.ts";
 
 const settings = { "hrana.addr": "127.0.0.1:0" };
 const migrations = ["CREATE TABLE t (v UNIQUE)"];

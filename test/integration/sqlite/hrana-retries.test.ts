@@ -1,11 +1,11 @@
 import { randomUUID } from "node:crypto";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { type Call, RequestIds } from "../../../pkg/hrana/request-ids.js";
-import { RetriedTransactions } from "../../../pkg/hrana/retried-transactions.js";
-import { StreamCounters } from "../../../pkg/hrana/stream-counters.js";
-import { parseControl } from "../../../pkg/sqlite/session/control.js";
-import { execute, pipeline } from "../../support/sqlite/hrana.js";
-import { openSharedNode } from "../../support/sqlite/shared-node.js";
+import { type Call, RequestIds } from "../../../pkg/hrana/request-ids.ts";
+import { RetriedTransactions } from "../../../pkg/hrana/retried-transactions.ts";
+import { StreamCounters } from "../../../pkg/hrana/stream-counters.ts";
+import { parseControl } from "../../../pkg/sqlite/session/control.ts";
+import { execute, pipeline } from "../../support/sqlite/hrana.ts";
+import { openSharedNode } from "../../support/sqlite/shared-node.ts";
 
 const db = await openSharedNode();
 const url = String(db.hranaUrl);

@@ -2,10 +2,10 @@
 
 import RealDatabase from "better-sqlite3";
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { driversOn, driversOnFollower, FILE, promised } from "../../support/sqlite/drivers.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 const TOKYO = "JST-9";
 const NOON = "2020-06-01 12:00:00";

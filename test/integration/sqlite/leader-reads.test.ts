@@ -2,9 +2,9 @@ import { rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createClient } from "@libsql/client";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { repetition } from "../../support/lane-sampling.js";
-import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { repetition } from "../../support/lane-sampling.ts";
+import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.ts";
 
 const BLOCKING = new URL("../../harness/workloads/blocking-sqlite.cjs", import.meta.url);
 const SETTINGS = {

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { scratchDirectory, sqlite } from "../../support/sqlite/cluster.ts";
 
 it("openSqlite refuses listed files in every mode and from every source, before it creates anything", async () => {
   const dataDir = `${scratchDirectory()}/node`;

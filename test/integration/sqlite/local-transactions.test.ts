@@ -3,11 +3,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { Machine } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
-import { driversOnFollower, FILE } from "../../support/sqlite/drivers.js";
-import { project, SHELL, shellOf } from "../../support/sqlite/project.js";
+import { Machine } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { driversOnFollower, FILE } from "../../support/sqlite/drivers.ts";
+import { project, SHELL, shellOf } from "../../support/sqlite/project.ts";
 
 const SCRIPT = `INSERT INTO t VALUES (1, 'a') | INSERT INTO t VALUES (2, 'line\nbreak\t') RETURNING *
   | INSERT INTO t VALUES (3, 'b'), (1, 'conflict') | SELECT changes(), last_insert_rowid()

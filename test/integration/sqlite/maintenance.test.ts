@@ -2,11 +2,11 @@ import { statSync } from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { unpackReleased } from "../../harness/released-files.js";
-import { until } from "../../harness/until.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { contentOf, SCHEMA } from "../../support/sqlite/workload.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { unpackReleased } from "../../harness/released-files.ts";
+import { until } from "../../harness/until.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { contentOf, SCHEMA } from "../../support/sqlite/workload.ts";
 
 const series = (count: number) =>
   `WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n LIMIT ${count})`;

@@ -8,10 +8,10 @@ import {
   stallHttp,
   startBudgeted,
   times,
-} from "../../harness/overload.js";
-import { until } from "../../harness/until.js";
-import { scaled } from "../../support/lane-sampling.js";
-import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.js";
+} from "../../harness/overload.ts";
+import { until } from "../../harness/until.ts";
+import { scaled } from "../../support/lane-sampling.ts";
+import { execute, pipeline, rawSocket } from "../../support/sqlite/hrana.ts";
 
 vi.setConfig({ testTimeout: 150_000, hookTimeout: 120_000 });
 

@@ -4,10 +4,10 @@ import { setTimeout as sleep } from "node:timers/promises";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import type { Transaction } from "../../../pkg/api/sqlite.js";
-import { run } from "../../support/nornicctl.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+import type { Transaction } from "../../../pkg/api/sqlite.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 it("serves the admin listener, and restores a snapshot and a point in time", async () => {
   const from = path.join(scratchDirectory(), "app.db");

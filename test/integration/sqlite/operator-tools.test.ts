@@ -5,11 +5,11 @@ import { createClient } from "@libsql/client";
 import Database from "better-sqlite3";
 import Libsql from "libsql";
 import { expect, it } from "vitest";
-import type { LogLine } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { run } from "../../support/nornicctl.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { execute, pipeline } from "../../support/sqlite/hrana.js";
+import type { LogLine } from "../../harness/embedded-cluster.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { execute, pipeline } from "../../support/sqlite/hrana.ts";
 
 const ADMIN = { "admin.addr": "127.0.0.1:0", memory_bytes: String(256 * 2 ** 20) };
 const NUMBERS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n)";

@@ -4,10 +4,10 @@ import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as kysely from "kysely";
 import { Migrator } from "kysely/migration";
 import { expect, it } from "vitest";
-import { systemRandom } from "../../../pkg/runtime/node/random.js";
-import { systemTimers } from "../../../pkg/runtime/node/time.js";
-import { lockMigrations } from "../../../pkg/sqlite/orm/migration-lock.js";
-import { open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
+import { systemRandom } from "../../../pkg/runtime/node/random.ts";
+import { systemTimers } from "../../../pkg/runtime/node/time.ts";
+import { lockMigrations } from "../../../pkg/sqlite/orm/migration-lock.ts";
+import { open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.ts";
 
 const SCHEMA = `CREATE TABLE p (id INTEGER PRIMARY KEY, v INTEGER); INSERT INTO p VALUES (1, 0);
   CREATE TABLE c (p REFERENCES p ON DELETE CASCADE DEFERRABLE INITIALLY DEFERRED);

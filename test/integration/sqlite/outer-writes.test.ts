@@ -2,7 +2,7 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const insert = (v: string) => `INSERT INTO t VALUES ('${v}')`;
 const DEADLOCK = { code: "INVALID", outcome: "not_applied", message: /write through tx/ };

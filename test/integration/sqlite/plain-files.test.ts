@@ -4,9 +4,9 @@ import * as fs from "node:fs";
 import { gzipSync } from "node:zlib";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { run } from "../../support/nornicctl.js";
-import { OPEN, PRINT, project, SHELL, shellOf } from "../../support/sqlite/project.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { run } from "../../support/nornicctl.ts";
+import { OPEN, PRINT, project, SHELL, shellOf } from "../../support/sqlite/project.ts";
 
 const WRITE = `${OPEN} db.exec("INSERT INTO t VALUES ('new')"); ${PRINT}`;
 

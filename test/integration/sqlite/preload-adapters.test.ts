@@ -5,9 +5,9 @@ import { readFileSync } from "node:fs";
 import path from "node:path";
 import { promisify } from "node:util";
 import { describe, expect, it } from "vitest";
-import { REGISTER, ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { REGISTER, ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const CASES = path.join(ROOT, "test/harness/workloads/adapter-cases.cjs");
 

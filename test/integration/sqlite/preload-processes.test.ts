@@ -1,11 +1,11 @@
 import * as fs from "node:fs";
 import { expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
-import { open } from "../../support/sqlite/cluster.js";
-import { OPEN, PRELOAD, PRINT, project, SHELL, shellOf } from "../../support/sqlite/project.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
+import { open } from "../../support/sqlite/cluster.ts";
+import { OPEN, PRELOAD, PRINT, project, SHELL, shellOf } from "../../support/sqlite/project.ts";
 
 it("serves a child process and a worker thread, also in a directory with a long path", async () => {
   const app = project({

@@ -2,13 +2,13 @@ import * as fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { OPEN, PRELOAD, PRINT, project, SERVE, SERVE_OPEN } from "../../support/sqlite/project.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { OPEN, PRELOAD, PRINT, project, SERVE, SERVE_OPEN } from "../../support/sqlite/project.ts";
 
 const backedUp = () => ({
   NORNICDB_BACKUP_URL: `file://${fs.mkdtempSync(path.join(scratchDirectory(), "backup"))}`,

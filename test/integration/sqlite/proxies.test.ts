@@ -1,13 +1,13 @@
 import { createClient } from "@libsql/client";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { PROXY_NAMES, startProxy } from "../../harness/peers/proxies.js";
-import { requires } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
-import { repetition, scaled } from "../../support/lane-sampling.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { freePorts, spawnServer } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { PROXY_NAMES, startProxy } from "../../harness/peers/proxies.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
+import { repetition, scaled } from "../../support/lane-sampling.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const ROUNDS = scaled(1, 5);
 const CLIENTS = 8;

@@ -1,14 +1,14 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { systemTimers } from "../../../pkg/runtime/node/time.js";
-import { SQLITE_LIMITS } from "../../../pkg/sqlite/limits.js";
-import { ReaderProcess } from "../../../pkg/sqlite/listener/reader-process/reader-process.js";
-import { ReaderProcesses } from "../../../pkg/sqlite/listener/reader-process/reader-processes.js";
-import { classify } from "../../../pkg/sqlite/sql/classify.js";
-import type { SqlParam } from "../../../pkg/sqlite/values.js";
-import { Entries } from "../../contract/entries.js";
-import { BUILT } from "../../support/sqlite/cluster.js";
-import { Replica, sqlCommand } from "../../support/sqlite/replica.js";
+import { systemTimers } from "../../../pkg/runtime/node/time.ts";
+import { SQLITE_LIMITS } from "../../../pkg/sqlite/limits.ts";
+import { ReaderProcess } from "../../../pkg/sqlite/listener/reader-process/reader-process.ts";
+import { ReaderProcesses } from "../../../pkg/sqlite/listener/reader-process/reader-processes.ts";
+import { classify } from "../../../pkg/sqlite/sql/classify.ts";
+import type { SqlParam } from "../../../pkg/sqlite/values.ts";
+import { Entries } from "../../contract/entries.ts";
+import { BUILT } from "../../support/sqlite/cluster.ts";
+import { Replica, sqlCommand } from "../../support/sqlite/replica.ts";
 
 const SESSION = { changes: 0, lastInsertRowid: 0n };
 const ENDLESS = "WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i FROM n) SELECT sum(i) FROM n";

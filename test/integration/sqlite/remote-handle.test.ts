@@ -1,8 +1,8 @@
 /** The handle of a node that has its own thread, as it does with a libSQL listener. */
 
 import { describe, expect, it, onTestFinished } from "vitest";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
-import { openSharedNode } from "../../support/sqlite/shared-node.js";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
+import { openSharedNode } from "../../support/sqlite/shared-node.ts";
 
 const db = await openSharedNode();
 const INSERT = "INSERT INTO t VALUES (1)";

@@ -3,20 +3,20 @@ import { rmSync } from "node:fs";
 import path from "node:path";
 import { pathToFileURL } from "node:url";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { nodeEnvironment } from "../../../cmd/testing/launcher/index.js";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
-import type { SqliteOptions, Transaction } from "../../../pkg/api/sqlite.js";
+import { nodeEnvironment } from "../../../cmd/testing/launcher/index.ts";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
+import type { SqliteOptions, Transaction } from "../../../pkg/api/sqlite.ts";
 import {
   clusterEnvironments,
   FAST_RECONNECT,
   type LogLine,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { type Release, releasedJson, unpackReleased } from "../../harness/released-files.js";
-import { until, untilSucceeds } from "../../harness/until.js";
-import { run } from "../../support/nornicctl.js";
-import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.js";
+} from "../../harness/embedded-cluster.ts";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.ts";
+import { type Release, releasedJson, unpackReleased } from "../../harness/released-files.ts";
+import { until, untilSucceeds } from "../../harness/until.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open, scratchDirectory, sqlite, type TestDatabase } from "../../support/sqlite/cluster.ts";
 
 const CALLS = 20;
 const ACKNOWLEDGED = [{ rows: CALLS, total: 2 * CALLS }];

@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { Machine } from "../../harness/supervised.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { Machine } from "../../harness/supervised.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 /** Its child process writes, and is killed in an endless query of the same transaction. */
 const FILES = {

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { checkLedger, LEDGER, Machine, nextWriter } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
 
 const KNEX = "node node_modules/knex/bin/cli.js";
 const migration = (change: string) =>

@@ -16,15 +16,15 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { memoryVolume, mountAt } from "../../harness/faults/volumes.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { activeFirst, Scripted } from "../../harness/scripted.js";
-import { POLLS } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { repeated, repetition } from "../../support/lane-sampling.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import type { EmbeddedMode } from "../../harness/embedded-cluster.ts";
+import { memoryVolume, mountAt } from "../../harness/faults/volumes.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { activeFirst, Scripted } from "../../harness/scripted.ts";
+import { POLLS } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { repeated, repetition } from "../../support/lane-sampling.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const MODES = repeated<EmbeddedMode[]>(["standalone"], ["standalone", "raft"]);
 

@@ -1,10 +1,10 @@
 /** Under `run`, seeded call sequences give the same values and errors as on the real drivers. */
 
 import { expect, it } from "vitest";
-import { requires } from "../../harness/prerequisites.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { type DriverName, SEED } from "../../support/sqlite/driver-steps.js";
-import { type TracedMember, tracedMembers } from "../../support/sqlite/traced-cluster.js";
+import { requires } from "../../harness/prerequisites.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { type DriverName, SEED } from "../../support/sqlite/driver-steps.ts";
+import { type TracedMember, tracedMembers } from "../../support/sqlite/traced-cluster.ts";
 
 /** Compares a driver on a leader and on a follower, with a new seed for each. */
 async function compare(driver: DriverName, leader: TracedMember, follower: TracedMember) {

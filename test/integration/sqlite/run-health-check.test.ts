@@ -2,8 +2,8 @@ import { once } from "node:events";
 import { createServer as createHttpServer } from "node:http";
 import { createServer } from "node:net";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { HealthCheck } from "../../../cmd/run/health-check.js";
-import { until } from "../../harness/until.js";
+import { HealthCheck } from "../../../cmd/run/health-check.ts";
+import { until } from "../../harness/until.ts";
 
 /** A server whose new connections are served, left waiting as in a long accept queue, or refused. */
 async function start() {

@@ -2,12 +2,12 @@
 
 import { readFileSync, rmSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { requires } from "../../harness/prerequisites.js";
-import { STYLES, surviveInCluster, surviveOnOneNode } from "../../harness/store-kills.js";
-import { missingFrom, STORES, Stores } from "../../harness/stores.js";
-import { isRunning, Machine, POLLS, type Program } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { requires } from "../../harness/prerequisites.ts";
+import { STYLES, surviveInCluster, surviveOnOneNode } from "../../harness/store-kills.ts";
+import { missingFrom, STORES, Stores } from "../../harness/stores.ts";
+import { isRunning, Machine, POLLS, type Program } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 /** A single WAL database is followed without a suspension, so each style also runs alone. */
 describe("each store has what preceded a commit", requires("linux", "sqlite3", "strace"), () => {

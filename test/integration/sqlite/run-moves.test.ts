@@ -1,11 +1,11 @@
 import { rmSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER } from "../../harness/nornicd.js";
-import { SERVER, Server, servingFirst } from "../../harness/served.js";
-import { until } from "../../harness/until.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER } from "../../harness/nornicd.ts";
+import { SERVER, Server, servingFirst } from "../../harness/served.ts";
+import { until } from "../../harness/until.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 async function deploy(mode: "raft" | "ha_standby", settings = {}, flags = []): Promise<Server[]> {
   const servers = [];

@@ -2,12 +2,12 @@ import { existsSync, readFileSync, renameSync, rmSync } from "node:fs";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
-import { Machine, POLLS } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.ts";
+import { Machine, POLLS } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const UNNAMED = { NORNICDB_SQLITE_FILE: undefined };
 const ONLY_FILES = { ...UNNAMED, NORNICDB_FILES: "data" };

@@ -1,10 +1,10 @@
 /** The short case of test/chaos/responses.test.ts, which needs no namespace. */
 
 import { it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { requires } from "../../harness/prerequisites.js";
-import { RECORDS, RecordClients } from "../../harness/record-clients.js";
-import { Server } from "../../harness/served.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { RECORDS, RecordClients } from "../../harness/record-clients.ts";
+import { Server } from "../../harness/served.ts";
 
 it(
   "no record that a response has acknowledged or shown is lost in a suspension or a kill",

@@ -1,10 +1,10 @@
 import { once } from "node:events";
 import { createServer } from "node:net";
 import { expect, it, onTestFinished } from "vitest";
-import { requires } from "../../harness/prerequisites.js";
-import { SERVER, Server } from "../../harness/served.js";
-import { Machine, POLLS } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
+import { requires } from "../../harness/prerequisites.ts";
+import { SERVER, Server } from "../../harness/served.ts";
+import { Machine, POLLS } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
 
 const problemsOf = async (server: Server) =>
   (await (await server.admin("/health")).json()).replication.problems;

@@ -3,10 +3,10 @@
 import { chmodSync, readFileSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { isRunning, Machine, Program } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { isRunning, Machine, Program } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
 
 /** Prints each signal, and needs some time to stop. Its child dies of any signal. */
 const APP = `require("better-sqlite3")("app.db").exec("CREATE TABLE IF NOT EXISTS t (v)");

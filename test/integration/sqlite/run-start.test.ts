@@ -3,9 +3,9 @@
 import { cpSync, readdirSync, realpathSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { LAUNCHER, NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { Machine } from "../../harness/supervised.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { LAUNCHER, NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { Machine } from "../../harness/supervised.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const count = (driver = "better-sqlite3") => `{
   const db = require("${driver}")("app.db");

@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { NORNICCTL, ROOT } from "../../harness/nornicd.js";
-import { Machine, POLLS } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "../../support/sqlite/cluster.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { Machine, POLLS } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const STAY = `console.log("running"); setInterval(() => {}, 1000);`;
 const ATTEMPT = `const fs = require("fs"), Database = require("better-sqlite3");

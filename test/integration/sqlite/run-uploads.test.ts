@@ -5,9 +5,9 @@ import {
   startUploads,
   timed,
   writeSource,
-} from "../../harness/large-uploads.js";
-import { Server } from "../../harness/served.js";
-import { repetition } from "../../support/lane-sampling.js";
+} from "../../harness/large-uploads.ts";
+import { Server } from "../../harness/served.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 // A share of the upload's own time also holds on a busy machine. The chaos test has the bound of 1 s.
 it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }, () =>

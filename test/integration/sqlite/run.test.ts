@@ -1,10 +1,10 @@
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER, NORNICCTL } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 import {
   checkLedger,
   isRunning,
@@ -12,8 +12,8 @@ import {
   Machine,
   nextWriter,
   POLLS,
-} from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
 
 const OPEN = `const db = require("better-sqlite3")("app.db");`;
 

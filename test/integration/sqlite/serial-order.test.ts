@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
 import { runPlan } from "../../harness/workloads/run-plan.mjs";
-import { open } from "../../support/sqlite/cluster.js";
+import { open } from "../../support/sqlite/cluster.ts";
 import {
   HISTORY_MIGRATIONS as migrations,
   type Plan,
   TransactionHistory,
-} from "../../support/sqlite/transaction-history.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+} from "../../support/sqlite/transaction-history.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 it("concurrent transactions through all nodes equal plain better-sqlite3 in commit order", async () => {
   const environments = await clusterEnvironments("raft");

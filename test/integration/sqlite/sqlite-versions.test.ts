@@ -1,7 +1,7 @@
 import { fileURLToPath } from "node:url";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.ts";
 
 const OTHER_SQLITE = new URL("../../harness/workloads/other-sqlite.cjs", import.meta.url);
 const migrations = ["CREATE TABLE t (v UNIQUE)"];

@@ -7,15 +7,15 @@ import { alias, blob, integer, sqliteTable } from "drizzle-orm/sqlite-core";
 import { drizzle } from "drizzle-orm/sqlite-proxy";
 import * as kysely from "kysely";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import type { SqliteDatabase, Transaction } from "../../../pkg/api/sqlite.js";
-import { silentLogger } from "../../../pkg/runtime/logger.js";
-import { SqliteMachine } from "../../../pkg/sqlite/replica/machine.js";
-import { stateMachineContract } from "../../contract/state-machine-contract.js";
-import { openStateMachine } from "../../harness/library.js";
-import { runNode } from "../../harness/run-program.js";
-import { BUILT, open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.js";
-import { command, sqlCommand } from "../../support/sqlite/replica.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+import type { SqliteDatabase, Transaction } from "../../../pkg/api/sqlite.ts";
+import { silentLogger } from "../../../pkg/runtime/logger.ts";
+import { SqliteMachine } from "../../../pkg/sqlite/replica/machine.ts";
+import { stateMachineContract } from "../../contract/state-machine-contract.ts";
+import { openStateMachine } from "../../harness/library.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { BUILT, open, scratchDirectory, sqlite } from "../../support/sqlite/cluster.ts";
+import { command, sqlCommand } from "../../support/sqlite/replica.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 const TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, v)";
 

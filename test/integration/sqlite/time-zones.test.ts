@@ -4,10 +4,10 @@ import { rmSync, writeFileSync } from "node:fs";
 import { fileURLToPath } from "node:url";
 import { createClient } from "@libsql/client";
 import { expect, it } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER } from "../../harness/nornicd.js";
-import { Machine } from "../../harness/supervised.js";
-import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER } from "../../harness/nornicd.ts";
+import { Machine } from "../../harness/supervised.ts";
+import { leaderOf, SqliteProcess } from "../../support/sqlite/node-process.ts";
 
 /** They have the same offsets in January and July, like Athens and Cairo. */
 const ZONES = ["M3.5.0", "M4.5.5", "M5.5.0"].map((start) => `EET-2EEST,${start},M10.5.0`);

@@ -1,17 +1,17 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/api/index.js";
+import type { RaftReplicator } from "../../../pkg/api/index.ts";
 import type {
   InteractiveTransaction,
   SqlConnection,
   Transaction,
-} from "../../../pkg/api/sqlite.js";
-import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.js";
-import { untilPeersFollow, untilServing } from "../../harness/readiness.js";
-import { releasedJson, unpackReleased } from "../../harness/released-files.js";
-import { until } from "../../harness/until.js";
-import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+} from "../../../pkg/api/sqlite.ts";
+import { clusterEnvironments, type LogLine } from "../../harness/embedded-cluster.ts";
+import { untilPeersFollow, untilServing } from "../../harness/readiness.ts";
+import { releasedJson, unpackReleased } from "../../harness/released-files.ts";
+import { until } from "../../harness/until.ts";
+import { open, scratchDirectory, type TestDatabase } from "../../support/sqlite/cluster.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 const migrations = ["CREATE TABLE n (v); INSERT INTO n VALUES (0); CREATE TABLE r (v)"];
 const PATIENT = { timeoutMs: 60_000 };

@@ -2,11 +2,11 @@ import { execFileSync } from "node:child_process";
 import { copyFileSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import type { LogLine } from "../../harness/embedded-cluster.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { requires } from "../../harness/prerequisites.js";
-import { run } from "../../support/nornicctl.js";
-import { open, scratchDirectory } from "../../support/sqlite/cluster.js";
+import type { LogLine } from "../../harness/embedded-cluster.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { run } from "../../support/nornicctl.ts";
+import { open, scratchDirectory } from "../../support/sqlite/cluster.ts";
 
 const migrations = ["CREATE TABLE t (v); INSERT INTO t VALUES (0)"];
 const PATIENT = { timeoutMs: 60_000 };

@@ -4,13 +4,13 @@ import { chmodSync, existsSync, mkdirSync, readdirSync, symlinkSync } from "node
 import path from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it } from "vitest";
-import { FILE_LIMITS } from "../../../pkg/files/limits.js";
-import { writePolicy } from "../../../pkg/files/unlisted/policy.js";
-import { POLICY_VARIABLE } from "../../../pkg/files/unlisted/record.js";
-import { FILES_VARIABLE } from "../../../pkg/runtime/node/writer-mark.js";
-import { REGISTER, ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3, requires } from "../../harness/prerequisites.js";
-import { Machine, Program } from "../../harness/supervised.js";
+import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
+import { writePolicy } from "../../../pkg/files/unlisted/policy.ts";
+import { POLICY_VARIABLE } from "../../../pkg/files/unlisted/record.ts";
+import { FILES_VARIABLE } from "../../../pkg/runtime/node/writer-mark.ts";
+import { REGISTER, ROOT } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3, requires } from "../../harness/prerequisites.ts";
+import { Machine, Program } from "../../harness/supervised.ts";
 import { CHANGING, FORMS, UNCHANGING } from "../../harness/workloads/writing-calls.mjs";
 
 const CALLS = path.join(ROOT, "test/harness/workloads/writing-calls.mjs");

@@ -1,16 +1,16 @@
 import { createServer, type ServerResponse } from "node:http";
 import { type AddressInfo, createServer as createTcpServer } from "node:net";
 import { afterAll, beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import { type NodeId, parseNodeId, toTerm } from "../../../pkg/base/index.js";
-import { type EtcdLogin, openArbiter } from "../../../pkg/replication/arbiter/index.js";
-import type { Arbiter, Transport } from "../../../pkg/replication/ports/index.js";
-import type { TlsOptions } from "../../../pkg/runtime/index.js";
-import { nodeHttpClient, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { type ArbiterUnderTest, arbiterContract } from "../../contract/arbiter-contract.js";
-import { issueCertificate, makeAuthority } from "../../harness/certificates.js";
-import { EtcdProcess } from "../../harness/peers/etcd-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { realTime } from "../../harness/real-time.js";
+import { type NodeId, parseNodeId, toTerm } from "../../../pkg/base/index.ts";
+import { type EtcdLogin, openArbiter } from "../../../pkg/replication/arbiter/index.ts";
+import type { Arbiter, Transport } from "../../../pkg/replication/ports/index.ts";
+import type { TlsOptions } from "../../../pkg/runtime/index.ts";
+import { nodeHttpClient, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { type ArbiterUnderTest, arbiterContract } from "../../contract/arbiter-contract.ts";
+import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { EtcdProcess } from "../../harness/peers/etcd-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { realTime } from "../../harness/real-time.ts";
 
 const TTL_MS = 1_000;
 const A = parseNodeId("a") as NodeId;

@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { HaPair } from "../../harness/ha-pair.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NornicdbPeer } from "../../harness/peers/nornicdb-peer.js";
-import { until } from "../../harness/until.js";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NornicdbPeer } from "../../harness/peers/nornicdb-peer.ts";
+import { until } from "../../harness/until.ts";
 
 let folder: string;
 let pair: HaPair;

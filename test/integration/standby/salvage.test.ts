@@ -1,18 +1,18 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import type { SqliteHandle } from "../../../pkg/api/sqlite.js";
+import type { SqliteHandle } from "../../../pkg/api/sqlite.ts";
 import {
   ASYNC_PAIR,
   expectReported,
   loseWrites,
   scriptOf,
-} from "../../guarantees/cases/salvage.js";
-import { defined } from "../../guarantees/drivers/defined.js";
-import type { Driver } from "../../guarantees/drivers/driver.js";
-import { graph } from "../../guarantees/drivers/graph.js";
-import { sqlite } from "../../guarantees/drivers/sqlite.js";
-import { Cluster } from "../../guarantees/harness/cluster.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../guarantees/cases/salvage.ts";
+import { defined } from "../../guarantees/drivers/defined.ts";
+import type { Driver } from "../../guarantees/drivers/driver.ts";
+import { graph } from "../../guarantees/drivers/graph.ts";
+import { sqlite } from "../../guarantees/drivers/sqlite.ts";
+import { Cluster } from "../../guarantees/harness/cluster.ts";
+import { run } from "../../support/nornicctl.ts";
 
 async function pairOf(driver: Driver, settings = {}): Promise<Cluster> {
   const setup = { settings: { ...ASYNC_PAIR.settings, ...settings } };

@@ -5,16 +5,16 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { NEARLY_FULL } from "../../../pkg/replication/core/disk-conditions.js";
-import { freeBytes } from "../../../pkg/runtime/node/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
-import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.js";
-import { repeatUntil, until } from "../../harness/until.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { NEARLY_FULL } from "../../../pkg/replication/core/disk-conditions.ts";
+import { freeBytes } from "../../../pkg/runtime/node/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/index.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.ts";
+import { repeatUntil, until } from "../../harness/until.ts";
 
 const MIB = 2 ** 20;
 const RESERVE = 64 * MIB;

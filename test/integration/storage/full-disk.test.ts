@@ -2,12 +2,12 @@ import { mkdirSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { fullDiskLoop, longestPause, NodeVolumes } from "../../harness/faults/full-disk.js";
-import { HaPair } from "../../harness/ha-pair.js";
-import { requires } from "../../harness/prerequisites.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { fullDiskLoop, longestPause, NodeVolumes } from "../../harness/faults/full-disk.ts";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "nornic-full-"));
 const volumes = new NodeVolumes();

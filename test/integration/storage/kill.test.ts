@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { killLoop } from "../../harness/faults/kill-loop.js";
-import { repeated } from "../../support/lane-sampling.js";
+import { killLoop } from "../../harness/faults/kill-loop.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 
 const dataDir = mkdtempSync(path.join(tmpdir(), "nornic-kill-"));
 afterAll(() => rmSync(dataDir, { recursive: true, force: true }));

@@ -2,12 +2,12 @@ import { statSync, truncateSync, writeFileSync } from "node:fs";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { freeBytes } from "../../../pkg/runtime/node/index.js";
-import { openSqliteStorage } from "../../../pkg/storage/index.js";
-import { Entries } from "../../contract/entries.js";
-import { memoryVolume } from "../../harness/faults/volumes.js";
-import { requires } from "../../harness/prerequisites.js";
-import { VirtualTime } from "../../support/index.js";
+import { freeBytes } from "../../../pkg/runtime/node/index.ts";
+import { openSqliteStorage } from "../../../pkg/storage/index.ts";
+import { Entries } from "../../contract/entries.ts";
+import { memoryVolume } from "../../harness/faults/volumes.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { VirtualTime } from "../../support/index.ts";
 
 const MIB = 2 ** 20;
 const text = "x".repeat(MIB / 4);

@@ -4,12 +4,12 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, expect, test } from "vitest";
-import { corruptStandalone, makeStore } from "../../harness/faults/corruption.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICCTL, startNornicd } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { strayLabelEntry } from "../../support/stray-label-entry.js";
+import { corruptStandalone, makeStore } from "../../harness/faults/corruption.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICCTL, startNornicd } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { strayLabelEntry } from "../../support/stray-label-entry.ts";
 
 let folder: string;
 beforeAll(async () => {

@@ -7,23 +7,23 @@ import { Readable } from "node:stream";
 import { pathToFileURL } from "node:url";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, describe, expect, onTestFinished, test, vi } from "vitest";
-import type { Storage } from "../../../pkg/api/storage.js";
-import { NO_POSITION, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import type { Storage } from "../../../pkg/api/storage.ts";
+import { NO_POSITION, parseRegionId, type RegionId, toLogIndex } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
 import {
   connectStateMachine,
   type WriterPortSource,
-} from "../../../pkg/state-machine/state-machine-port.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { encodeUserCommand } from "../../../pkg/storage/index.js";
-import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.js";
-import { Entries } from "../../contract/entries.js";
-import { stateMachineContract } from "../../contract/state-machine-contract.js";
-import { GRAPH_SAMPLES, storageContract } from "../../contract/storage-contract.js";
-import { bundleUrl } from "../../harness/nornicd.js";
+} from "../../../pkg/state-machine/state-machine-port.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { encodeUserCommand } from "../../../pkg/storage/index.ts";
+import type { WorkerStorage } from "../../../pkg/storage/threads/worker-storage.ts";
+import { Entries } from "../../contract/entries.ts";
+import { stateMachineContract } from "../../contract/state-machine-contract.ts";
+import { GRAPH_SAMPLES, storageContract } from "../../contract/storage-contract.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
 
-type StorageRoom = typeof import("../../../pkg/api/storage.js");
+type StorageRoom = typeof import("../../../pkg/api/storage.ts");
 
 let storagePackage: StorageRoom;
 let folder: string;

@@ -1,8 +1,8 @@
 import { closeSync, constants, ftruncateSync, openSync } from "node:fs";
 import Database from "better-sqlite3";
 import { describe, expect, it, onTestFinished } from "vitest";
-import { temporaryFileBytes } from "../../../pkg/runtime/node/temporary-files.js";
-import { requires } from "../../harness/prerequisites.js";
+import { temporaryFileBytes } from "../../../pkg/runtime/node/temporary-files.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 const MIB = 2 ** 20;
 const O_TMPFILE = 0o20000000 | constants.O_DIRECTORY;

@@ -3,8 +3,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, describe, expect, it } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
-import { requires } from "../../harness/prerequisites.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "windows-"));
 const at = (name: string) => path.join(folder, name);

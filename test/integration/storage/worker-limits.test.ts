@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import type { Worker } from "node:worker_threads";
 import { expect, it, onTestFinished } from "vitest";
-import { planMemory } from "../../../pkg/base/memory-plan.js";
-import { setProcessMemoryPlan } from "../../../pkg/runtime/node/process-memory.js";
-import { bundleUrl } from "../../harness/nornicd.js";
+import { planMemory } from "../../../pkg/base/memory-plan.ts";
+import { setProcessMemoryPlan } from "../../../pkg/runtime/node/process-memory.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
 
 it.each([
   { budgetMib: undefined, youngMib: 24 },

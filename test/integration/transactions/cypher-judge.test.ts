@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../../pkg/simulation/index.js";
-import { ITEMS, property, read, setItem, write } from "../../support/schedules/cypher-graph.js";
-import { hasAvoidableAbort, judge } from "../../support/schedules/judge.js";
-import { LockModel, type ModelStatement } from "../../support/schedules/lock-model.js";
-import { selectSchedules } from "../../support/schedules/options.js";
-import { altered, rejectedSeeds, scripted } from "../../support/schedules/planted.js";
-import { describeHistory } from "../../support/schedules/report.js";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
+import { ITEMS, property, read, setItem, write } from "../../support/schedules/cypher-graph.ts";
+import { hasAvoidableAbort, judge } from "../../support/schedules/judge.ts";
+import { LockModel, type ModelStatement } from "../../support/schedules/lock-model.ts";
+import { selectSchedules } from "../../support/schedules/options.ts";
+import { altered, rejectedSeeds, scripted } from "../../support/schedules/planted.ts";
+import { describeHistory } from "../../support/schedules/report.ts";
 import {
   COMMIT,
   type Database,
@@ -13,7 +13,7 @@ import {
   type Result,
   ROLLBACK,
   type Schedule,
-} from "../../support/schedules/schedule.js";
+} from "../../support/schedules/schedule.ts";
 
 const reference = new LockModel();
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { familiesOf, generateSchedule } from "../../support/schedules/generate.js";
-import { parseOptions, selectSchedules } from "../../support/schedules/options.js";
-import { LANGUAGES, LEADER_CHANGE, TOPOLOGIES } from "../../support/schedules/schedule.js";
+import { familiesOf, generateSchedule } from "../../support/schedules/generate.ts";
+import { parseOptions, selectSchedules } from "../../support/schedules/options.ts";
+import { LANGUAGES, LEADER_CHANGE, TOPOLOGIES } from "../../support/schedules/schedule.ts";
 
 describe.each(LANGUAGES)("%s schedules", (language) => {
   it("depend only on the seed and the topology", () => {

@@ -9,16 +9,16 @@ import path from "node:path";
 import type { Driver } from "neo4j-driver";
 import type pg from "pg";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.js";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
 import {
   connectBolt,
   connectSql,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
+} from "../../harness/query-clients.ts";
 import {
   boltClient,
   formatRows,
@@ -26,7 +26,7 @@ import {
   type Statement,
   type Step,
   sqlClient,
-} from "../../support/hermitage.js";
+} from "../../support/hermitage.ts";
 
 const match = (where: string) => `MATCH (x:Item) WHERE ${where}`;
 const select = (where: string): Statement => ({

@@ -2,16 +2,16 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { httpRequest } from "../../harness/http-request.js";
-import { startNornicd } from "../../harness/nornicd.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
 import {
   connectBolt,
   connectSql,
   QUERY_LISTENERS,
   queryPortsOf,
   runCypher,
-} from "../../harness/query-clients.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/query-clients.ts";
+import { until } from "../../harness/until.ts";
 
 const ENDLESS_SQL = "SELECT count(*) FROM t a, t b, t c, t d";
 const ENDLESS_CYPHER =

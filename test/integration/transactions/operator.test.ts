@@ -9,11 +9,11 @@ import {
   send,
   startServingNode,
   testDirectory,
-} from "../../harness/access.js";
-import { rowsOf } from "../../harness/cypher-server.js";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { until } from "../../harness/until.js";
+} from "../../harness/access.ts";
+import { rowsOf } from "../../harness/cypher-server.ts";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { until } from "../../harness/until.ts";
 
 const tokenOf = (user: string) => `token-of-the-user-${user}`;
 const bearer = (user: string) => ({ authorization: `Bearer ${tokenOf(user)}` });

@@ -1,15 +1,15 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
-import { checkSchedule } from "../../support/schedules/check.js";
-import { MODES } from "../../support/schedules/cluster.js";
-import { ClusterDatabase } from "../../support/schedules/cluster-database.js";
-import { LockModel } from "../../support/schedules/lock-model.js";
-import { selectSchedules } from "../../support/schedules/options.js";
-import { PostgresDatabase } from "../../support/schedules/postgres-database.js";
-import { describeHistory } from "../../support/schedules/report.js";
-import { type Database, type Schedule, TOPOLOGIES } from "../../support/schedules/schedule.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { checkSchedule } from "../../support/schedules/check.ts";
+import { MODES } from "../../support/schedules/cluster.ts";
+import { ClusterDatabase } from "../../support/schedules/cluster-database.ts";
+import { LockModel } from "../../support/schedules/lock-model.ts";
+import { selectSchedules } from "../../support/schedules/options.ts";
+import { PostgresDatabase } from "../../support/schedules/postgres-database.ts";
+import { describeHistory } from "../../support/schedules/report.ts";
+import { type Database, type Schedule, TOPOLOGIES } from "../../support/schedules/schedule.ts";
 
 let postgres: Promise<{ server: PostgresProcess; database: Database }> | undefined;
 

@@ -1,11 +1,11 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { hasAvoidableAbort, judge } from "../../support/schedules/judge.js";
-import { selectSchedules } from "../../support/schedules/options.js";
-import { altered, rejectedSeeds, scripted } from "../../support/schedules/planted.js";
-import { PostgresDatabase } from "../../support/schedules/postgres-database.js";
-import { runSchedule } from "../../support/schedules/runner.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { hasAvoidableAbort, judge } from "../../support/schedules/judge.ts";
+import { selectSchedules } from "../../support/schedules/options.ts";
+import { altered, rejectedSeeds, scripted } from "../../support/schedules/planted.ts";
+import { PostgresDatabase } from "../../support/schedules/postgres-database.ts";
+import { runSchedule } from "../../support/schedules/runner.ts";
 import {
   COMMIT,
   DEADLOCK,
@@ -15,7 +15,7 @@ import {
   type Result,
   type Schedule,
   type Step,
-} from "../../support/schedules/schedule.js";
+} from "../../support/schedules/schedule.ts";
 
 const sql = (text: string): Step => ({ kind: "statement", text });
 const at = (level: Level) => ({

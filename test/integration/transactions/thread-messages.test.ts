@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { RaftCluster } from "../../harness/raft-cluster.js";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
 
 const RUNS = 40;
 

@@ -1,7 +1,7 @@
 import { gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import type { ImportOptions } from "../../../pkg/api/index.js";
-import { TransferNode } from "../../harness/transfer.js";
+import type { ImportOptions } from "../../../pkg/api/index.ts";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 

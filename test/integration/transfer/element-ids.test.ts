@@ -1,6 +1,6 @@
 /** Imports into a store whose element ids no longer show the keys, compared with Cypher. */
 import { expect, it } from "vitest";
-import { TransferNode } from "../../harness/transfer.js";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 

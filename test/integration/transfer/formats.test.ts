@@ -2,9 +2,9 @@ import { existsSync, readdirSync, readFileSync, rmSync } from "node:fs";
 import { gunzipSync, gzipSync } from "node:zlib";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.js";
-import { runNode } from "../../harness/run-program.js";
-import { TransferNode } from "../../harness/transfer.js";
+import { NORNICCTL } from "../../harness/nornicd.ts";
+import { runNode } from "../../harness/run-program.ts";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 

@@ -1,9 +1,9 @@
 /** Generated graphs and tables in generated dialects. The model is the data before it is written. */
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { TransferNode } from "../../harness/transfer.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
+import { TransferNode } from "../../harness/transfer.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
 
 const node = new TransferNode();
 const SEEDS = Array.from({ length: runsOf(32) }, (_, at) => at + 1);

@@ -1,6 +1,6 @@
 import { gzipSync } from "node:zlib";
 import { describe, expect, it } from "vitest";
-import { TransferNode } from "../../harness/transfer.js";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 

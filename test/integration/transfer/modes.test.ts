@@ -6,11 +6,11 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { getJson, httpRequest } from "../../harness/http-request.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { getJson, httpRequest } from "../../harness/http-request.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const PEOPLE = 1_500;
 const lines = (line: (at: number) => string) =>

@@ -6,12 +6,12 @@ import {
   LocalCluster,
   loopbackAddresses,
   type Topology,
-} from "../../../cmd/testing/launcher/index.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { NORNICD } from "../../harness/nornicd.js";
-import { untilWritable } from "../../harness/readiness.js";
-import { until } from "../../harness/until.js";
-import { run } from "../../support/nornicctl.js";
+} from "../../../cmd/testing/launcher/index.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { NORNICD } from "../../harness/nornicd.ts";
+import { untilWritable } from "../../harness/readiness.ts";
+import { until } from "../../harness/until.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const IDS = ["a", "b"];
 const POLLS = 1_200;

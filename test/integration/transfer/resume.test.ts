@@ -1,14 +1,14 @@
 import { expect, it } from "vitest";
-import { connectRemote } from "../../../cmd/nornicctl/commands/transfer/remote-database.js";
-import { importData } from "../../../pkg/database/transfer/import/import-data.js";
+import { connectRemote } from "../../../cmd/nornicctl/commands/transfer/remote-database.ts";
+import { importData } from "../../../pkg/database/transfer/import/import-data.ts";
 import {
   type Database,
   DatabaseError,
   type ImportOptions,
   type ImportSource,
-} from "../../../pkg/database/transfer/index.js";
-import { TransferNode } from "../../harness/transfer.js";
-import { seededRandom } from "../../support/index.js";
+} from "../../../pkg/database/transfer/index.ts";
+import { TransferNode } from "../../harness/transfer.ts";
+import { seededRandom } from "../../support/index.ts";
 
 const node = new TransferNode();
 const lines = (count: number, line: (at: number) => string) =>

@@ -3,11 +3,11 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, expect, it } from "vitest";
-import type { ImportOptions, ImportSource } from "../../../pkg/api/index.js";
-import { openGraph } from "../../harness/library.js";
-import { graphContent } from "../../support/graph-content.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { partsOf, scaled } from "../../support/lane-sampling.js";
+import type { ImportOptions, ImportSource } from "../../../pkg/api/index.ts";
+import { openGraph } from "../../harness/library.ts";
+import { graphContent } from "../../support/graph-content.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { partsOf, scaled } from "../../support/lane-sampling.ts";
 
 const SEQUENCES = Number(process.env.SIM_COUNT ?? scaled(16, 2_000));
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { TransferNode } from "../../harness/transfer.js";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 const cypher = (args: readonly string[], input?: string | Buffer) =>

@@ -1,6 +1,6 @@
 /** Imports into stored data, compared with the Cypher statement that their author means. */
 import { expect, it } from "vitest";
-import { TransferNode } from "../../harness/transfer.js";
+import { TransferNode } from "../../harness/transfer.ts";
 
 const node = new TransferNode();
 

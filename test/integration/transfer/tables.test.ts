@@ -3,11 +3,11 @@ import { readFileSync } from "node:fs";
 import { promisify } from "node:util";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openGraph } from "../../harness/library.js";
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { requires } from "../../harness/prerequisites.js";
-import { TransferNode } from "../../harness/transfer.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { openGraph } from "../../harness/library.ts";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { TransferNode } from "../../harness/transfer.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 
 const node = new TransferNode();
 const APPLICATION = new URL("../clients/pg-dump/application.sql", import.meta.url).pathname;

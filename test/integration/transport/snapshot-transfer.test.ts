@@ -2,28 +2,28 @@ import { mkdtempSync, readdirSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { type NodeId, toTerm } from "../../../pkg/base/index.js";
-import type { RequestHandler } from "../../../pkg/replication/ports/index.js";
+import { type NodeId, toTerm } from "../../../pkg/base/index.ts";
+import type { RequestHandler } from "../../../pkg/replication/ports/index.ts";
 import {
   SNAPSHOT_LIMITS,
   SnapshotReceiver,
   SnapshotSender,
-} from "../../../pkg/replication/snapshot/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+} from "../../../pkg/replication/snapshot/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
 import {
   nodeFileSystem,
   nodeNetwork,
   systemClock,
   systemRandom,
   systemTimers,
-} from "../../../pkg/runtime/node/index.js";
-import { openSqliteStorage, type SqliteStorage } from "../../../pkg/storage/index.js";
+} from "../../../pkg/runtime/node/index.ts";
+import { openSqliteStorage, type SqliteStorage } from "../../../pkg/storage/index.ts";
 import {
   type ClusterTransport,
   createTransport,
   MessageType,
-} from "../../../pkg/transport/index.js";
-import { Entries } from "../../contract/entries.js";
+} from "../../../pkg/transport/index.ts";
+import { Entries } from "../../contract/entries.ts";
 
 const NODES = 20_000;
 const SECRET = new TextEncoder().encode("a secret of the whole cluster");

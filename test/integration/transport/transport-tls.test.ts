@@ -1,12 +1,12 @@
 import { connect, createServer, type Server } from "node:net";
 import { afterEach, beforeAll, describe, expect, it } from "vitest";
-import type { TlsOptions } from "../../../pkg/runtime/index.js";
-import { type Authority, issueCertificate, makeAuthority } from "../../harness/certificates.js";
+import type { TlsOptions } from "../../../pkg/runtime/index.ts";
+import { type Authority, issueCertificate, makeAuthority } from "../../harness/certificates.ts";
 import {
   type PeerOptions,
   type PeerState,
   TransportPeer,
-} from "../../harness/peers/transport-peer.js";
+} from "../../harness/peers/transport-peer.ts";
 
 const limits = { handshakeTimeoutMs: 2000, pingIntervalMs: 200, backoffMaxMs: 100 };
 const closing: (() => Promise<void>)[] = [];

@@ -1,13 +1,13 @@
 import { createHash } from "node:crypto";
 import { connect } from "node:net";
 import { afterEach, describe, expect, it } from "vitest";
-import { encodeFrame, FRAME_BYTES_MAX, MessageType } from "../../../pkg/transport/index.js";
-import { type Fault, FrameProxy } from "../../harness/faults/frame-proxy.js";
+import { encodeFrame, FRAME_BYTES_MAX, MessageType } from "../../../pkg/transport/index.ts";
+import { type Fault, FrameProxy } from "../../harness/faults/frame-proxy.ts";
 import {
   type PeerOptions,
   type PeerState,
   TransportPeer,
-} from "../../harness/peers/transport-peer.js";
+} from "../../harness/peers/transport-peer.ts";
 
 const SEED = Number(process.env.SIM_SEED ?? 11);
 const SECRET = createHash("sha256").update("of this test").digest();

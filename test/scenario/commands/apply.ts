@@ -1,8 +1,8 @@
-import { CommandType, type Command as Write } from "../../../pkg/replication/index.js";
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
-import { checkBounds, startTimer, toBounds } from "../duration-bounds.js";
-import { program } from "../program.js";
+import { CommandType, type Command as Write } from "../../../pkg/replication/index.ts";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
+import { checkBounds, startTimer, toBounds } from "../duration-bounds.ts";
+import { program } from "../program.ts";
 
 export const apply: Command = {
   usage:

@@ -1,7 +1,7 @@
-import { Arguments } from "../arguments.js";
-import type { Command } from "../command.js";
-import { lead } from "./lead.js";
-import { configure } from "./start.js";
+import { Arguments } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import { lead } from "./lead.ts";
+import { configure } from "./start.ts";
 
 export const cluster: Command = {
   usage:

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const compacted: Command = {
   usage: "compacted NODE: waits until the start of the log is truncated",

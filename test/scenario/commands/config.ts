@@ -1,5 +1,5 @@
-import { ConfigError, loadConfig } from "../../../pkg/config/index.js";
-import type { Command } from "../command.js";
+import { ConfigError, loadConfig } from "../../../pkg/config/index.ts";
+import type { Command } from "../command.ts";
 
 export const config: Command = {
   usage:

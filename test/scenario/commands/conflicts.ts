@@ -1,5 +1,5 @@
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
 
 interface Side {
   readonly origin: string;

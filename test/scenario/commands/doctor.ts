@@ -1,5 +1,5 @@
-import { run } from "../../support/nornicctl.js";
-import type { Command } from "../command.js";
+import { run } from "../../support/nornicctl.ts";
+import type { Command } from "../command.ts";
 
 export const doctor: Command = {
   usage: "doctor NODE [lost=NAME]: executes the recovery plan of a stopped node",

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const end: Command = {
   usage: "end NAME,…",

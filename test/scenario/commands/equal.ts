@@ -1,6 +1,6 @@
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
-import { listConflicts } from "./conflicts.js";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
+import { listConflicts } from "./conflicts.ts";
 
 const PAGE = 1_000;
 

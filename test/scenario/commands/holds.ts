@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const holds: Command = {
   usage: "holds NODE,… COUNT: waits until each node has exactly COUNT graph nodes locally",

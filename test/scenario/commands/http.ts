@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const http: Command = {
   usage: "http NODE GET|PUT|POST ROUTE: prints the status, the error code and the redirect target",

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const lead: Command = {
   usage: "lead NODE: transfers leadership to the node, unless it is the leader",

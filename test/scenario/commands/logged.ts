@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const logged: Command = {
   usage: "logged NODE,… EVENT: waits until one of the nodes logs the event",

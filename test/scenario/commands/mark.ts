@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const mark: Command = {
   usage: "mark NODE: records the node's term and leader, for `successor` and `unmoved`",

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const metric: Command = {
   usage: "metric NODE NAME…: prints samples of /metrics, selected by name and labels",

@@ -1,7 +1,7 @@
 import path from "node:path";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import type { Command } from "../command.js";
-import { IS_SINGLE_THREADED, program, THREAD_SETTINGS } from "../program.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import type { Command } from "../command.ts";
+import { IS_SINGLE_THREADED, program, THREAD_SETTINGS } from "../program.ts";
 
 export const open: Command = {
   usage: "open NAME: opens an embedded standalone replicator on the data directory of node NAME",

@@ -1,6 +1,6 @@
-import { repeatUntil } from "../../harness/until.js";
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
+import { repeatUntil } from "../../harness/until.ts";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
 
 export const order: Command = {
   usage:

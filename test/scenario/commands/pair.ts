@@ -1,6 +1,6 @@
-import { Arguments } from "../arguments.js";
-import type { Command } from "../command.js";
-import { configure } from "./start.js";
+import { Arguments } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import { configure } from "./start.ts";
 
 export const pair: Command = {
   usage:

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const position: Command = {
   usage: "position NAME: prints the last and applied indexes of an embedded replicator",

@@ -1,8 +1,8 @@
-import { modeEnvironment } from "../../../cmd/testing/launcher/index.js";
-import { Arguments } from "../arguments.js";
-import type { Command } from "../command.js";
-import { lead } from "./lead.js";
-import { environmentOf } from "./start.js";
+import { modeEnvironment } from "../../../cmd/testing/launcher/index.ts";
+import { Arguments } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import { lead } from "./lead.ts";
+import { environmentOf } from "./start.ts";
 
 export const regions: Command = {
   usage:

@@ -1,5 +1,5 @@
-import type { Command } from "../command.js";
-import { listConflicts } from "./conflicts.js";
+import type { Command } from "../command.ts";
+import { listConflicts } from "./conflicts.ts";
 
 export const resolve: Command = {
   usage:

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const sees: Command = {
   usage: "sees NODE PEER FIELD=VALUE…: waits until the node reports these values for the peer",

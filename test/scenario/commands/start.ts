@@ -1,9 +1,9 @@
-import { peerList } from "../../../cmd/testing/launcher/index.js";
-import type { Arguments } from "../arguments.js";
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
-import type { Member } from "../member.js";
-import { program } from "../program.js";
+import { peerList } from "../../../cmd/testing/launcher/index.ts";
+import type { Arguments } from "../arguments.ts";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
+import type { Member } from "../member.ts";
+import { program } from "../program.ts";
 
 const SETTING_ALIASES: Readonly<Record<string, string>> = {
   mode: "NORNICDB_CLUSTER_MODE",

@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const unmoved: Command = {
   usage: "unmoved NODE,…: checks that the term and the leader are those that `mark` recorded",

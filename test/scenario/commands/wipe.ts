@@ -1,5 +1,5 @@
 import { rmSync } from "node:fs";
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const wipe: Command = {
   usage: "wipe NODE: deletes a stopped node's data directory",

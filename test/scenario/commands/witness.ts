@@ -1,4 +1,4 @@
-import type { Command } from "../command.js";
+import type { Command } from "../command.ts";
 
 export const witness: Command = {
   usage: "witness NODE: starts a witness",

@@ -1,6 +1,6 @@
-import type { Command } from "../command.js";
-import type { ScenarioContext } from "../context.js";
-import { checkBounds, startTimer, toBounds } from "../duration-bounds.js";
+import type { Command } from "../command.ts";
+import type { ScenarioContext } from "../context.ts";
+import { checkBounds, startTimer, toBounds } from "../duration-bounds.ts";
 
 export const write: Command = {
   usage:

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { CONFIGURATIONS } from "./layout.js";
-import { MUTATIONS } from "./mutations.js";
-import { ARBITER_CONFIGURATIONS, runArbiterSeed, runSeed } from "./run.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { CONFIGURATIONS } from "./layout.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { ARBITER_CONFIGURATIONS, runArbiterSeed, runSeed } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(16);

@@ -1,9 +1,9 @@
-import { Checker } from "./checker.js";
-import { carryOn, startInAnyOrder } from "./cluster-scenario.js";
-import { Deployment } from "./deployment.js";
-import { type Machine, STOPS } from "./machine.js";
-import { admin } from "./operator.js";
-import type { World } from "./world.js";
+import { Checker } from "./checker.ts";
+import { carryOn, startInAnyOrder } from "./cluster-scenario.ts";
+import { Deployment } from "./deployment.ts";
+import { type Machine, STOPS } from "./machine.ts";
+import { admin } from "./operator.ts";
+import type { World } from "./world.ts";
 
 /** Exceeds a failover timeout with its damping. */
 const FAILOVER_MS = 8_000;

@@ -6,12 +6,12 @@ import {
   planRecovery,
   Repository,
   replay,
-} from "../../../pkg/backup/index.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { areEqual, union, type Writes, without } from "./ledger.js";
-import type { Machine } from "./machine.js";
-import { openMemoryStore } from "./stores.js";
-import type { World } from "./world.js";
+} from "../../../pkg/backup/index.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { areEqual, union, type Writes, without } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import { openMemoryStore } from "./stores.ts";
+import type { World } from "./world.ts";
 
 const REPORT_MS = 90_000;
 

@@ -1,10 +1,10 @@
-import { BackupChecker, isOutdated } from "./backup-checker.js";
-import { Deployment } from "./deployment.js";
-import { without } from "./ledger.js";
-import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.js";
-import { restoreSnapshot, saveSnapshot } from "./snapshots.js";
-import { observe } from "./status.js";
-import type { World } from "./world.js";
+import { BackupChecker, isOutdated } from "./backup-checker.ts";
+import { Deployment } from "./deployment.ts";
+import { without } from "./ledger.ts";
+import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.ts";
+import { restoreSnapshot, saveSnapshot } from "./snapshots.ts";
+import { observe } from "./status.ts";
+import type { World } from "./world.ts";
 
 const FAULTS = [
   "only crashes",

@@ -1,9 +1,9 @@
-import type { Deployment } from "./deployment.js";
-import { union, type Writes, without } from "./ledger.js";
-import type { Machine } from "./machine.js";
-import { messagesOf, Operator } from "./operator.js";
-import { findDisorder, findUnreported } from "./status.js";
-import type { World } from "./world.js";
+import type { Deployment } from "./deployment.ts";
+import { union, type Writes, without } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
+import { messagesOf, Operator } from "./operator.ts";
+import { findDisorder, findUnreported } from "./status.ts";
+import type { World } from "./world.ts";
 
 /** What a node finds in place of its data directory. */
 export type Accident =

@@ -1,9 +1,9 @@
-import { type Accident, Checker } from "./checker.js";
-import { Deployment } from "./deployment.js";
-import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.js";
-import { restoreSnapshot, type Snapshot, saveSnapshot } from "./snapshots.js";
-import { findDisorder, observe } from "./status.js";
-import type { World } from "./world.js";
+import { type Accident, Checker } from "./checker.ts";
+import { Deployment } from "./deployment.ts";
+import { EMPTY_IMAGE, type Image, type Machine, STOPS } from "./machine.ts";
+import { restoreSnapshot, type Snapshot, saveSnapshot } from "./snapshots.ts";
+import { findDisorder, observe } from "./status.ts";
+import type { World } from "./world.ts";
 
 type Images = ReadonlyMap<string, Image>;
 

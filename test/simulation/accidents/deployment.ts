@@ -1,14 +1,14 @@
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { WITNESS } from "../../../pkg/simulation/topology.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { SimNetwork } from "../../support/index.js";
-import { EtcdModel } from "./etcd-model.js";
-import { addressOf, singleNodeSettings } from "./layout.js";
-import { type Image, Machine, type Stop } from "./machine.js";
-import type { World } from "./world.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { ReplicationError } from "../../../pkg/replication/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { WITNESS } from "../../../pkg/simulation/topology.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { SimNetwork } from "../../support/index.ts";
+import { EtcdModel } from "./etcd-model.ts";
+import { addressOf, singleNodeSettings } from "./layout.ts";
+import { type Image, Machine, type Stop } from "./machine.ts";
+import type { World } from "./world.ts";
 
 const WRITE_TIMEOUT_MS = 1_500;
 

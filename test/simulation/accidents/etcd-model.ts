@@ -1,4 +1,4 @@
-import { type Cancel, delay, type HttpClient, type Timers } from "../../../pkg/runtime/index.js";
+import { type Cancel, delay, type HttpClient, type Timers } from "../../../pkg/runtime/index.ts";
 
 interface KeyValue {
   readonly value: string;

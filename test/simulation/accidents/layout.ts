@@ -1,6 +1,6 @@
-import type { Mode, ReplicationLimits } from "../../../pkg/replication/index.js";
-import { WITNESS } from "../../../pkg/simulation/topology.js";
-import type { SeededRandom } from "../../support/index.js";
+import type { Mode, ReplicationLimits } from "../../../pkg/replication/index.ts";
+import { WITNESS } from "../../../pkg/simulation/topology.ts";
+import type { SeededRandom } from "../../support/index.ts";
 
 export const CONFIGURATIONS = [
   "standalone",

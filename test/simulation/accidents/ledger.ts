@@ -1,4 +1,4 @@
-import type { Durability } from "../../../pkg/replication/index.js";
+import type { Durability } from "../../../pkg/replication/index.ts";
 
 /** Each write creates one graph node or counter, and is known by its name. */
 export type Writes = ReadonlySet<string>;

@@ -1,18 +1,18 @@
 import { posix } from "node:path";
-import { describeError } from "../../../cmd/nornicd/describe-error.js";
-import { kindOf } from "../../../pkg/api/kind-of.js";
-import type { Config } from "../../../pkg/config/index.js";
-import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.js";
-import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
-import type { Logger } from "../../../pkg/runtime/index.js";
-import { readLog } from "../../../pkg/wal/index.js";
-import type { NodeSystem } from "../../../pkg/wiring/node-system.js";
-import type { NodeTime, SimNetwork } from "../../support/index.js";
-import { configOf, SimNode } from "../../support/sim-node.js";
-import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.js";
-import { union, type Writes, writesInBytes } from "./ledger.js";
-import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.js";
-import type { World } from "./world.js";
+import { describeError } from "../../../cmd/nornicd/describe-error.ts";
+import { kindOf } from "../../../pkg/api/kind-of.ts";
+import type { Config } from "../../../pkg/config/index.ts";
+import { PENDING_RESTORE, walDirectory } from "../../../pkg/data-dir/layout.ts";
+import type { AnyReplicator } from "../../../pkg/replication/client/index.ts";
+import type { Logger } from "../../../pkg/runtime/index.ts";
+import { readLog } from "../../../pkg/wal/index.ts";
+import type { NodeSystem } from "../../../pkg/wiring/node-system.ts";
+import type { NodeTime, SimNetwork } from "../../support/index.ts";
+import { configOf, SimNode } from "../../support/sim-node.ts";
+import { DIRECTORIES, limitsOf, type Settings, settingsOf } from "./layout.ts";
+import { union, type Writes, writesInBytes } from "./ledger.ts";
+import { type Files, openMemoryStore, openRegionStore, type Store } from "./stores.ts";
+import type { World } from "./world.ts";
 
 /** A copy of a data directory. */
 export interface Image {

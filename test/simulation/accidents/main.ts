@@ -1,11 +1,11 @@
 /** usage: npm run accidents -- [--operations | --sites | --arbiter] [--seed N] [--count M] [--trace] [--without RULE] [CONFIGURATION …] */
 
 import { parseArgs } from "node:util";
-import { CONFIGURATIONS, type Configuration } from "./layout.js";
-import { MUTATIONS } from "./mutations.js";
-import { ARBITER_CONFIGURATIONS, runArbiterSeed, runOperationsSeed, runSeed } from "./run.js";
-import { SITE_MUTATIONS } from "./sites/mutations.js";
-import { runSitesSeed, SITE_CONFIGURATIONS } from "./sites/scenario.js";
+import { CONFIGURATIONS, type Configuration } from "./layout.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { ARBITER_CONFIGURATIONS, runArbiterSeed, runOperationsSeed, runSeed } from "./run.ts";
+import { SITE_MUTATIONS } from "./sites/mutations.ts";
+import { runSitesSeed, SITE_CONFIGURATIONS } from "./sites/scenario.ts";
 
 const { values, positionals } = parseArgs({
   allowPositionals: true,

@@ -1,9 +1,9 @@
-import { BACKUP_RULES } from "../../../pkg/backup/index.js";
-import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
-import { HISTORY_RULES } from "../../../pkg/replication/history/index.js";
-import { BOOTSTRAP_RULES } from "../../../pkg/replication/raft/membership/discovery-plan.js";
-import type { Configuration } from "./layout.js";
-import { override } from "./override.js";
+import { BACKUP_RULES } from "../../../pkg/backup/index.ts";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.ts";
+import { HISTORY_RULES } from "../../../pkg/replication/history/index.ts";
+import { BOOTSTRAP_RULES } from "../../../pkg/replication/raft/membership/discovery-plan.ts";
+import type { Configuration } from "./layout.ts";
+import { override } from "./override.ts";
 
 /** The removal of one identity check. */
 export interface Mutation {

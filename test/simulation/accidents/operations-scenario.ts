@@ -1,13 +1,13 @@
-import type { AdminAction } from "../../../pkg/replication/requests.js";
-import { Checker } from "./checker.js";
-import { Deployment } from "./deployment.js";
-import { addressOf, type Settings, settingsOf } from "./layout.js";
-import { union, without } from "./ledger.js";
-import { type Machine, STOPS } from "./machine.js";
-import { admin, Operator, recoverNode, rejoinNode } from "./operator.js";
-import { installationMistakes, staleSettings } from "./stale-settings.js";
-import { findDisorder } from "./status.js";
-import type { World } from "./world.js";
+import type { AdminAction } from "../../../pkg/replication/requests.ts";
+import { Checker } from "./checker.ts";
+import { Deployment } from "./deployment.ts";
+import { addressOf, type Settings, settingsOf } from "./layout.ts";
+import { union, without } from "./ledger.ts";
+import { type Machine, STOPS } from "./machine.ts";
+import { admin, Operator, recoverNode, rejoinNode } from "./operator.ts";
+import { installationMistakes, staleSettings } from "./stale-settings.ts";
+import { findDisorder } from "./status.ts";
+import type { World } from "./world.ts";
 
 const ELECTION_MS = 2_500;
 const KEPT_CHANGES = 2;

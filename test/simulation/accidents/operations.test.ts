@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { CONFIGURATIONS } from "./layout.js";
-import { interruptedFullSync } from "./operations-scenario.js";
-import { runOperationsSeed } from "./run.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { CONFIGURATIONS } from "./layout.ts";
+import { interruptedFullSync } from "./operations-scenario.ts";
+import { runOperationsSeed } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(16);

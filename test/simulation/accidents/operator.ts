@@ -1,16 +1,16 @@
 import { expect } from "vitest";
-import { describeError } from "../../../cmd/nornicd/describe-error.js";
-import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.js";
-import { rejoin } from "../../../pkg/data-dir/rejoin.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
-import type { RemedyCommand } from "../../../pkg/replication/problem.js";
-import type { AdminAction } from "../../../pkg/replication/requests.js";
-import type { Deployment } from "./deployment.js";
-import { DIRECTORIES } from "./layout.js";
-import type { Machine } from "./machine.js";
-import { readCommands } from "./read-commands.js";
-import { recover } from "./snapshots.js";
-import { findDisorder, observe } from "./status.js";
+import { describeError } from "../../../cmd/nornicd/describe-error.ts";
+import { environmentName, SETTING_NAMES } from "../../../pkg/config/settings.ts";
+import { rejoin } from "../../../pkg/data-dir/rejoin.ts";
+import { ReplicationError } from "../../../pkg/replication/index.ts";
+import type { RemedyCommand } from "../../../pkg/replication/problem.ts";
+import type { AdminAction } from "../../../pkg/replication/requests.ts";
+import type { Deployment } from "./deployment.ts";
+import { DIRECTORIES } from "./layout.ts";
+import type { Machine } from "./machine.ts";
+import { readCommands } from "./read-commands.ts";
+import { recover } from "./snapshots.ts";
+import { findDisorder, observe } from "./status.ts";
 
 const ROUNDS_MAX = 16;
 /** How long the operator watches the status before each command. */

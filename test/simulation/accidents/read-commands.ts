@@ -1,4 +1,4 @@
-import type { RemedyCommand } from "../../../pkg/replication/problem.js";
+import type { RemedyCommand } from "../../../pkg/replication/problem.ts";
 
 const NAME = String.raw`\w(?:[\w.-]*\w)?`;
 

@@ -1,15 +1,15 @@
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
-import { LOG_LIMITS } from "../../../pkg/wal/limits.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { seededRandom, settle } from "../../support/index.js";
-import { arbiterScenario } from "./arbiter-scenario.js";
-import { backupScenario } from "./backup-scenario.js";
-import { clusterScenario } from "./cluster-scenario.js";
-import { type Configuration, chooseLayout } from "./layout.js";
-import { operationsScenario } from "./operations-scenario.js";
-import { override } from "./override.js";
-import { type Trace, World } from "./world.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.ts";
+import { LOG_LIMITS } from "../../../pkg/wal/limits.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { seededRandom, settle } from "../../support/index.ts";
+import { arbiterScenario } from "./arbiter-scenario.ts";
+import { backupScenario } from "./backup-scenario.ts";
+import { clusterScenario } from "./cluster-scenario.ts";
+import { type Configuration, chooseLayout } from "./layout.ts";
+import { operationsScenario } from "./operations-scenario.ts";
+import { override } from "./override.ts";
+import { type Trace, World } from "./world.ts";
 
 /** Runs a scenario to its end, and returns the world with the findings. */
 export async function runScenario(
@@ -17,7 +17,7 @@ export async function runScenario(
   scenario: (world: World) => Promise<void>,
 ): Promise<World> {
   await preloadModes(GRAPH_KIND);
-  await import("../../../pkg/wiring/restore/complete-restore.js");
+  await import("../../../pkg/wiring/restore/complete-restore.ts");
   // The production values of these limits would dominate the CPU time.
   const restorers = [
     override(DEFAULT_HA_LIMITS, { skippedEntries: 20 }),

@@ -1,21 +1,21 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
-import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
-import { HISTORY_RULES } from "../../../pkg/replication/history/index.js";
-import { BOOTSTRAP_RULES } from "../../../pkg/replication/raft/membership/discovery-plan.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { openSegmentedLog, readLog } from "../../../pkg/wal/index.js";
-import { seededRandom } from "../../support/index.js";
-import { Checker } from "./checker.js";
-import { carryOn, runElsewhere } from "./cluster-scenario.js";
-import { Deployment } from "./deployment.js";
-import { DIRECTORIES, type Layout } from "./layout.js";
-import { EMPTY_IMAGE, type Image, type Machine } from "./machine.js";
-import { MUTATIONS } from "./mutations.js";
-import { override } from "./override.js";
-import { runScenario } from "./run.js";
-import { SITE_MUTATIONS } from "./sites/mutations.js";
-import { World } from "./world.js";
+import { walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.ts";
+import { HISTORY_RULES } from "../../../pkg/replication/history/index.ts";
+import { BOOTSTRAP_RULES } from "../../../pkg/replication/raft/membership/discovery-plan.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { openSegmentedLog, readLog } from "../../../pkg/wal/index.ts";
+import { seededRandom } from "../../support/index.ts";
+import { Checker } from "./checker.ts";
+import { carryOn, runElsewhere } from "./cluster-scenario.ts";
+import { Deployment } from "./deployment.ts";
+import { DIRECTORIES, type Layout } from "./layout.ts";
+import { EMPTY_IMAGE, type Image, type Machine } from "./machine.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { override } from "./override.ts";
+import { runScenario } from "./run.ts";
+import { SITE_MUTATIONS } from "./sites/mutations.ts";
+import { World } from "./world.ts";
 
 type Script = (
   deployment: Deployment,

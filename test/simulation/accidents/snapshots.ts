@@ -1,15 +1,15 @@
-import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../pkg/data-dir/layout.js";
-import { decodeHistory, type History } from "../../../pkg/replication/history/index.js";
-import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { stageApplication } from "../../../pkg/wiring/restore/stage-application.js";
-import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.js";
-import { addressOf, DIRECTORIES } from "./layout.js";
-import type { Machine } from "./machine.js";
-import { bytesOf, streamOf } from "./stores.js";
-import type { World } from "./world.js";
+import { resolveIdentity } from "../../../pkg/data-dir/identity.ts";
+import { walDirectory } from "../../../pkg/data-dir/layout.ts";
+import { decodeHistory, type History } from "../../../pkg/replication/history/index.ts";
+import { forceSingleVoter } from "../../../pkg/replication/raft/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import { stageApplication } from "../../../pkg/wiring/restore/stage-application.ts";
+import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.ts";
+import { addressOf, DIRECTORIES } from "./layout.ts";
+import type { Machine } from "./machine.ts";
+import { bytesOf, streamOf } from "./stores.ts";
+import type { World } from "./world.ts";
 
 /** The content of a snapshot file. */
 export interface Snapshot {

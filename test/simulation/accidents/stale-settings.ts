@@ -1,4 +1,4 @@
-import { addressOf, type Layout, listOf, type Settings, settingsOf } from "./layout.js";
+import { addressOf, type Layout, listOf, type Settings, settingsOf } from "./layout.ts";
 
 /** Mistakes in the settings of a node's first start. An empty value unsets a variable. */
 export function installationMistakes(layout: Layout, node: string): readonly Settings[] {

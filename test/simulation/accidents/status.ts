@@ -1,7 +1,7 @@
-import type { Health } from "../../../pkg/replication/index.js";
-import type { Deployment } from "./deployment.js";
-import { areEqual, type Writes, without } from "./ledger.js";
-import type { Machine } from "./machine.js";
+import type { Health } from "../../../pkg/replication/index.ts";
+import type { Deployment } from "./deployment.ts";
+import { areEqual, type Writes, without } from "./ledger.ts";
+import type { Machine } from "./machine.ts";
 
 /** What a node serves and what it reports, at one instant. */
 interface Observation {

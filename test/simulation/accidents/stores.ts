@@ -1,15 +1,15 @@
 import { existsSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { NO_POSITION, type Position } from "../../../pkg/base/index.js";
-import type { Command } from "../../../pkg/replication/command.js";
-import type { SnapshotReader, StateMachine } from "../../../pkg/replication/ports/index.js";
-import { encodeOperations, openRegionStorage, type Storage } from "../../../pkg/storage/index.js";
-import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
-import { CounterMachine, increment } from "../../support/counter-machine.js";
-import type { NodeTime } from "../../support/index.js";
-import type { Layout } from "./layout.js";
-import type { Writes } from "./ledger.js";
+import { NO_POSITION, type Position } from "../../../pkg/base/index.ts";
+import type { Command } from "../../../pkg/replication/command.ts";
+import type { SnapshotReader, StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { encodeOperations, openRegionStorage, type Storage } from "../../../pkg/storage/index.ts";
+import { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.ts";
+import { CounterMachine, increment } from "../../support/counter-machine.ts";
+import type { NodeTime } from "../../support/index.ts";
+import type { Layout } from "./layout.ts";
+import type { Writes } from "./ledger.ts";
 
 export type Files = ReadonlyMap<string, Uint8Array>;
 

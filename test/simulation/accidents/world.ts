@@ -1,10 +1,10 @@
-import { delay } from "../../../pkg/runtime/index.js";
-import { type SeededRandom, VirtualTime } from "../../support/index.js";
-import { settleDiskAndRemovals } from "../support/settle-disk.js";
-import type { EtcdModel } from "./etcd-model.js";
-import type { Layout } from "./layout.js";
-import { Ledger } from "./ledger.js";
-import type { Store } from "./stores.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { type SeededRandom, VirtualTime } from "../../support/index.ts";
+import { settleDiskAndRemovals } from "../support/settle-disk.ts";
+import type { EtcdModel } from "./etcd-model.ts";
+import type { Layout } from "./layout.ts";
+import { Ledger } from "./ledger.ts";
+import type { Store } from "./stores.ts";
 
 /** The invariants, and a run that failed for another reason. */
 export type Invariant =

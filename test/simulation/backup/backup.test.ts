@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { MODES } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { useSmallBackupLimits } from "../../support/backup/small-limits.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { runRounds } from "./rounds.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { MODES } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { useSmallBackupLimits } from "../../support/backup/small-limits.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { runRounds } from "./rounds.ts";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs in each mode. */
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -13,7 +13,7 @@ const SEEDS = { standalone: 6, ha_standby: 5, raft: 2, multi_region: 2 };
 const ROUNDS = 5;
 
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

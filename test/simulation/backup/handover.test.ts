@@ -1,18 +1,18 @@
 import { beforeAll, expect, it, onTestFinished } from "vitest";
-import { ClaimFile } from "../../../pkg/backup/ownership/claim-file.js";
-import { grantOf, requestHandover } from "../../../pkg/backup/ownership/request-handover.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
-import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
+import { ClaimFile } from "../../../pkg/backup/ownership/claim-file.ts";
+import { grantOf, requestHandover } from "../../../pkg/backup/ownership/request-handover.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.ts";
 
 const REPLACEABLE = { NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true" };
 const DAY_MS = 86_400_000;
 
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -1,18 +1,18 @@
 import { mkdirSync, writeFileSync } from "node:fs";
 import { dirname, join } from "node:path";
 import { beforeAll, expect, it, onTestFinished, vi } from "vitest";
-import { Observer } from "../../../pkg/backup/archive/observer.js";
-import { requestReplacement } from "../../../pkg/backup/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { run } from "../../support/nornicctl.js";
-import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
+import { Observer } from "../../../pkg/backup/archive/observer.ts";
+import { requestReplacement } from "../../../pkg/backup/index.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { run } from "../../support/nornicctl.ts";
+import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.ts";
 
 const HOUR_MS = 3_600_000;
 
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

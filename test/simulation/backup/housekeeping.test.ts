@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { Merger } from "../../../pkg/backup/archive/merger.js";
-import { packEntries, segmentMetadata } from "../../../pkg/backup/entry-codec.js";
-import { Repository } from "../../../pkg/backup/index.js";
-import { segmentName } from "../../../pkg/backup/names.js";
-import { toLogIndex } from "../../../pkg/base/index.js";
-import { unavailable } from "../../support/backup/memory-bucket.js";
-import { useSmallBackupLimits } from "../../support/backup/small-limits.js";
-import { seededRandom } from "../../support/index.js";
-import { MINUTE_MS, SteadyLoad } from "./steady-load.js";
+import { Merger } from "../../../pkg/backup/archive/merger.ts";
+import { packEntries, segmentMetadata } from "../../../pkg/backup/entry-codec.ts";
+import { Repository } from "../../../pkg/backup/index.ts";
+import { segmentName } from "../../../pkg/backup/names.ts";
+import { toLogIndex } from "../../../pkg/base/index.ts";
+import { unavailable } from "../../support/backup/memory-bucket.ts";
+import { useSmallBackupLimits } from "../../support/backup/small-limits.ts";
+import { seededRandom } from "../../support/index.ts";
+import { MINUTE_MS, SteadyLoad } from "./steady-load.ts";
 
 async function running(ms: number, load = new SteadyLoad()): Promise<SteadyLoad> {
   load.elect();

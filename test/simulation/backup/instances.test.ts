@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished } from "vitest";
-import { Repository } from "../../../pkg/backup/index.js";
-import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.js";
-import { partsOf, runsOf } from "../../support/lane-sampling.js";
-import type { Instance } from "./instances/instance.js";
-import { Platform } from "./instances/platform.js";
-import { simulateRedeployments } from "./instances/redeployments.js";
+import { Repository } from "../../../pkg/backup/index.ts";
+import { HANDOVER_RULES } from "../../../pkg/backup/ownership/core/rules.ts";
+import { partsOf, runsOf } from "../../support/lane-sampling.ts";
+import type { Instance } from "./instances/instance.ts";
+import { Platform } from "./instances/platform.ts";
+import { simulateRedeployments } from "./instances/redeployments.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const chunksOf = (count: number) => partsOf(FIRST, count, Math.ceil(count / 50));

@@ -1,14 +1,14 @@
 /** Starts without the backup's key, and on older disks. */
 
 import { beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { requestReplacement } from "../../../pkg/backup/index.js";
-import { parseName } from "../../../pkg/backup/names.js";
-import { openRequest } from "../../../pkg/backup/ownership/replacement.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.js";
+import { requestReplacement } from "../../../pkg/backup/index.ts";
+import { parseName } from "../../../pkg/backup/names.ts";
+import { openRequest } from "../../../pkg/backup/ownership/replacement.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { MODES, type ModeName } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { type Deployment, LIMIT, SharedBucket } from "./shared-bucket.ts";
 
 const KEY = "k".repeat(32);
 const WITH_KEY = { NORNICDB_BACKUP_ENCRYPTION_KEY: KEY };
@@ -18,7 +18,7 @@ const ARCHIVING = { state: "archiving", error: null };
 const CIPHER_AT = 10;
 
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -1,9 +1,9 @@
 import { beforeAll, describe, expect, it, onTestFinished, vi } from "vitest";
-import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { MODES, type ModeName } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { LIMIT, SharedBucket } from "./shared-bucket.js";
+import { BACKUP_RULES, requestReplacement } from "../../../pkg/backup/index.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { MODES, type ModeName } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { LIMIT, SharedBucket } from "./shared-bucket.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? 1);
@@ -21,7 +21,7 @@ const REFUSED = { state: "failing", error: expect.stringContaining("nornicctl ba
 const MANY = Array.from({ length: 20 }, (_, at) => `x${at}`);
 
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

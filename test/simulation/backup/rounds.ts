@@ -9,19 +9,19 @@ import {
   replay,
   requireSegments,
   startOf,
-} from "../../../pkg/backup/index.js";
-import { writesLeftBehind } from "../../../pkg/backup/left-behind.js";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
+} from "../../../pkg/backup/index.ts";
+import { writesLeftBehind } from "../../../pkg/backup/left-behind.ts";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
 import {
   encodeOperations,
   type GraphReader,
   openRegionStorage,
   openSqliteStorage,
-} from "../../../pkg/storage/index.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { BackupModel, readGraph, readMarkers } from "../../support/backup/model.js";
-import type { Machine } from "../queries/machine.js";
-import { BackupSimulation } from "./simulation.js";
+} from "../../../pkg/storage/index.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { BackupModel, readGraph, readMarkers } from "../../support/backup/model.ts";
+import type { Machine } from "../queries/machine.ts";
+import { BackupSimulation } from "./simulation.ts";
 
 export interface Outcome {
   readonly problems: readonly string[];

@@ -7,27 +7,27 @@ import {
   type RecoveryTarget,
   Repository,
   replay,
-} from "../../../pkg/backup/index.js";
-import { BACKUP_LIMITS } from "../../../pkg/backup/limits.js";
-import { parseName } from "../../../pkg/backup/names.js";
-import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
+} from "../../../pkg/backup/index.ts";
+import { BACKUP_LIMITS } from "../../../pkg/backup/limits.ts";
+import { parseName } from "../../../pkg/backup/names.ts";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.ts";
 import {
   OPEN_STORAGE,
   type RestoreSource,
   stageNode,
-} from "../../../pkg/database/wiring/stage-node.js";
-import type { BackupHealth, ReplicatorClient } from "../../../pkg/replication/index.js";
-import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { readMarkers } from "../../support/backup/model.js";
-import { seededRandom, VirtualTime } from "../../support/index.js";
-import type { Machine } from "../queries/machine.js";
-import { settleDiskAndRemovals } from "../support/settle-disk.js";
-import { BackupSimulation } from "./simulation.js";
+} from "../../../pkg/database/wiring/stage-node.ts";
+import type { BackupHealth, ReplicatorClient } from "../../../pkg/replication/index.ts";
+import { forceSingleVoter } from "../../../pkg/replication/raft/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { readMarkers } from "../../support/backup/model.ts";
+import { seededRandom, VirtualTime } from "../../support/index.ts";
+import type { Machine } from "../queries/machine.ts";
+import { settleDiskAndRemovals } from "../support/settle-disk.ts";
+import { BackupSimulation } from "./simulation.ts";
 
 export const LIMIT = { ticksMax: 2_000_000 };
 const SETTLE_MS = 4_000;

@@ -1,14 +1,14 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { ObjectStore } from "../../../pkg/backup/index.js";
-import { delay, type Timers } from "../../../pkg/runtime/index.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import { MemoryBucket, unavailable } from "../../support/backup/memory-bucket.js";
-import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { Machine } from "../queries/machine.js";
-import { settleDiskAndRemovals } from "../support/settle-disk.js";
+import type { ObjectStore } from "../../../pkg/backup/index.ts";
+import { delay, type Timers } from "../../../pkg/runtime/index.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import { MemoryBucket, unavailable } from "../../support/backup/memory-bucket.ts";
+import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { Machine } from "../queries/machine.ts";
+import { settleDiskAndRemovals } from "../support/settle-disk.ts";
 
 /** Deployments with the same time and bucket run side by side, on separate networks. */
 interface SimulationOptions {

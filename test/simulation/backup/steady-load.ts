@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { digestHash, packEntries } from "../../../pkg/backup/entry-codec.js";
+import { digestHash, packEntries } from "../../../pkg/backup/entry-codec.ts";
 import {
   type ArchiveProgress,
   Archiver,
@@ -11,13 +11,13 @@ import {
   Repository,
   replay,
   startOf,
-} from "../../../pkg/backup/index.js";
-import { toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import type { Timeline } from "../../../pkg/replication/history/index.js";
-import type { Digest, Entry, StateMachine } from "../../../pkg/replication/ports/index.js";
-import { delay, type Logger } from "../../../pkg/runtime/index.js";
-import { MemoryBucket } from "../../support/backup/memory-bucket.js";
-import { seededRandom, VirtualTime } from "../../support/index.js";
+} from "../../../pkg/backup/index.ts";
+import { toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import type { Timeline } from "../../../pkg/replication/history/index.ts";
+import type { Digest, Entry, StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { delay, type Logger } from "../../../pkg/runtime/index.ts";
+import { MemoryBucket } from "../../support/backup/memory-bucket.ts";
+import { seededRandom, VirtualTime } from "../../support/index.ts";
 
 export const MINUTE_MS = 60_000;
 export const HOUR_MS = 60 * MINUTE_MS;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.ts";
 import {
   bytesOf,
   HANDSHAKE,
@@ -8,7 +8,7 @@ import {
   openConnection,
   type Step,
   settle,
-} from "../../support/bolt/bare-connection.js";
+} from "../../support/bolt/bare-connection.ts";
 
 /** The number of corrupted messages, each sent among valid ones. `SIM_COUNT` overrides it. */
 const COUNT = Number(process.env.SIM_COUNT ?? 1_000);

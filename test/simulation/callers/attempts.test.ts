@@ -1,15 +1,15 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import type { ReplicationError } from "../../../pkg/replication/index.js";
-import { MODES } from "../../../pkg/replication/replicator.js";
-import { Deduplicator } from "../../../pkg/state-machine/deduplicate.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { requires } from "../../harness/prerequisites.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { startPair, startRaft, startStandalone } from "../failover/deployments.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { Member } from "../slowness/deployment.js";
-import { runSeed } from "./run.js";
-import { importPrevious } from "./upgrade.js";
+import type { ReplicationError } from "../../../pkg/replication/index.ts";
+import { MODES } from "../../../pkg/replication/replicator.ts";
+import { Deduplicator } from "../../../pkg/state-machine/deduplicate.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { requires } from "../../harness/prerequisites.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { startPair, startRaft, startStandalone } from "../failover/deployments.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { Member } from "../slowness/deployment.ts";
+import { runSeed } from "./run.ts";
+import { importPrevious } from "./upgrade.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const BUYERS = 50;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { Member } from "../slowness/deployment.js";
-import type { Layout } from "../slowness/layout.js";
-import type { Call } from "./caller.js";
-import { durationOf, runScenario, type Scenario } from "./scenario.js";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import type { Member } from "../slowness/deployment.ts";
+import type { Layout } from "../slowness/layout.ts";
+import type { Call } from "./caller.ts";
+import { durationOf, runScenario, type Scenario } from "./scenario.ts";
 
 const NODES = 4_000;
 const SINGLE = ["eu1"];

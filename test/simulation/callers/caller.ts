@@ -1,6 +1,6 @@
-import type { Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { Deployment, Member } from "../slowness/deployment.js";
+import type { Receipt, ReplicationError } from "../../../pkg/replication/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import type { Deployment, Member } from "../slowness/deployment.ts";
 
 export interface Outcome<Value> {
   readonly value?: Value;

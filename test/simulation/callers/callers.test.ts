@@ -1,12 +1,12 @@
 import { expect, it, onTestFinished } from "vitest";
-import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.js";
-import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
-import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.js";
-import { MODES } from "../../../pkg/replication/replicator.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
-import { override } from "../accidents/override.js";
-import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
-import { runSeed } from "./run.js";
+import { ROUTING_RULES } from "../../../pkg/replication/forwarding/rules.ts";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.ts";
+import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.ts";
+import { MODES } from "../../../pkg/replication/replicator.ts";
+import { repeated, runsOf } from "../../support/lane-sampling.ts";
+import { override } from "../accidents/override.ts";
+import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.ts";
+import { runSeed } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(8);

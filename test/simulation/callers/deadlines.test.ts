@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import type { ReplicationError, WriteOptions } from "../../../pkg/replication/index.js";
-import { UNDER_ENTITY_LOCKS } from "../../../pkg/replication/write-routing.js";
-import { defineStateMachine } from "../../../pkg/state-machine/definition.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { ReleaseCluster, set, store } from "../../support/release-cluster.js";
+import type { ReplicationError, WriteOptions } from "../../../pkg/replication/index.ts";
+import { UNDER_ENTITY_LOCKS } from "../../../pkg/replication/write-routing.ts";
+import { defineStateMachine } from "../../../pkg/state-machine/definition.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { ReleaseCluster, set, store } from "../../support/release-cluster.ts";
 import {
   create,
   cutOff,
@@ -16,9 +16,9 @@ import {
   startReplicatedRegion,
   startStandalone,
   suspend,
-} from "../failover/deployments.js";
-import { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { SqliteCluster } from "../sqlite/sqlite-cluster.js";
+} from "../failover/deployments.ts";
+import { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { SqliteCluster } from "../sqlite/sqlite-cluster.ts";
 
 type Nodes = Awaited<ReturnType<typeof startRaft>>;
 

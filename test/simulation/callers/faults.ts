@@ -1,6 +1,6 @@
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { type Deployment, type Host, Member } from "../slowness/deployment.js";
-import { survives } from "../slowness/layout.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { type Deployment, type Host, Member } from "../slowness/deployment.ts";
+import { survives } from "../slowness/layout.ts";
 
 export interface Target {
   readonly deployment: Deployment;

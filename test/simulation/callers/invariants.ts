@@ -1,9 +1,9 @@
 /** The promises of `Replicator` and of the manual, checked against what one caller saw. */
 
-import type { Deployment } from "../slowness/deployment.js";
-import { survives } from "../slowness/layout.js";
-import type { Call, Caller } from "./caller.js";
-import { ROLLING_RESTART } from "./faults.js";
+import type { Deployment } from "../slowness/deployment.ts";
+import { survives } from "../slowness/layout.ts";
+import type { Call, Caller } from "./caller.ts";
+import { ROLLING_RESTART } from "./faults.ts";
 
 /** The shortest timeout after which a node is replaced. */
 const PLANNED_PAUSE_MS_MAX = 1_000;

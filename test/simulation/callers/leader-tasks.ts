@@ -1,5 +1,5 @@
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import type { Deployment, Member } from "../slowness/deployment.js";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import type { Deployment, Member } from "../slowness/deployment.ts";
 
 /** Runs a leader task in every process, and checks that no two of one group overlap. */
 export class TaskChecker {

@@ -1,12 +1,12 @@
 import { afterEach, describe, expect, it, vi } from "vitest";
-import { ReplicationNode } from "../../../pkg/replication/driver/node.js";
-import { HaMode } from "../../../pkg/replication/ha-standby/mode.js";
-import { RaftPeers } from "../../../pkg/replication/raft/peers.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { seededRandom } from "../../support/index.js";
-import { Deployment, type Member } from "../slowness/deployment.js";
-import type { Layout } from "../slowness/layout.js";
-import { simulate } from "../slowness/run.js";
+import { ReplicationNode } from "../../../pkg/replication/driver/node.ts";
+import { HaMode } from "../../../pkg/replication/ha-standby/mode.ts";
+import { RaftPeers } from "../../../pkg/replication/raft/peers.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { seededRandom } from "../../support/index.ts";
+import { Deployment, type Member } from "../slowness/deployment.ts";
+import type { Layout } from "../slowness/layout.ts";
+import { simulate } from "../slowness/run.ts";
 
 const PAIR: Layout = {
   mode: "ha_standby",

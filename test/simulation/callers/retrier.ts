@@ -1,12 +1,12 @@
-import type { Position } from "../../../pkg/base/index.js";
-import { roundId } from "../../../pkg/replication/attempt.js";
-import { Attempts } from "../../../pkg/replication/client/attempts.js";
-import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.js";
-import type { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
-import type { Command, ReplicationError } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { override } from "../accidents/override.js";
-import { CURRENT, type Deployment, type Member } from "../slowness/deployment.js";
+import type { Position } from "../../../pkg/base/index.ts";
+import { roundId } from "../../../pkg/replication/attempt.ts";
+import { Attempts } from "../../../pkg/replication/client/attempts.ts";
+import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.ts";
+import type { WriteBatcher } from "../../../pkg/replication/client/write-batcher.ts";
+import type { Command, ReplicationError } from "../../../pkg/replication/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { override } from "../accidents/override.ts";
+import { CURRENT, type Deployment, type Member } from "../slowness/deployment.ts";
 
 /** Paused requests resume over this time, so that some meet the raise of the format level. */
 const RESUME_MS = 200;

@@ -1,14 +1,14 @@
-import type { Mode } from "../../../pkg/replication/index.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { Deployment, type Member, type Release } from "../slowness/deployment.js";
-import { chooseLayout, type Layout } from "../slowness/layout.js";
-import { type RunOptions, simulate } from "../slowness/run.js";
-import { Caller } from "./caller.js";
-import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.js";
-import { checkCaller } from "./invariants.js";
-import { TaskChecker } from "./leader-tasks.js";
-import { Retrier } from "./retrier.js";
-import { administer, finishUpgrade, mixReleases, upgradeInTurn } from "./upgrade.js";
+import type { Mode } from "../../../pkg/replication/index.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { Deployment, type Member, type Release } from "../slowness/deployment.ts";
+import { chooseLayout, type Layout } from "../slowness/layout.ts";
+import { type RunOptions, simulate } from "../slowness/run.ts";
+import { Caller } from "./caller.ts";
+import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.ts";
+import { checkCaller } from "./invariants.ts";
+import { TaskChecker } from "./leader-tasks.ts";
+import { Retrier } from "./retrier.ts";
+import { administer, finishUpgrade, mixReleases, upgradeInTurn } from "./upgrade.ts";
 
 /** Calls are frequent only this long after each change, which keeps a seed cheap. */
 const BUSY_MS = 150;

@@ -1,10 +1,10 @@
 import { expect } from "vitest";
-import { seededRandom } from "../../support/index.js";
-import { Deployment, type Member } from "../slowness/deployment.js";
-import type { Layout } from "../slowness/layout.js";
-import { simulate } from "../slowness/run.js";
-import { type Call, Caller } from "./caller.js";
-import { checkCaller } from "./invariants.js";
+import { seededRandom } from "../../support/index.ts";
+import { Deployment, type Member } from "../slowness/deployment.ts";
+import type { Layout } from "../slowness/layout.ts";
+import { simulate } from "../slowness/run.ts";
+import { type Call, Caller } from "./caller.ts";
+import { checkCaller } from "./invariants.ts";
 
 /** The first group of a healthy deployment. */
 export interface Scenario {

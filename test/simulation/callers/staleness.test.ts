@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { probe } from "../../../pkg/admin/listeners/probes.js";
-import type { ReadLevel, ReplicationError } from "../../../pkg/replication/index.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
-import type { Member } from "../slowness/deployment.js";
-import type { Layout } from "../slowness/layout.js";
-import { runScenario, type Scenario } from "./scenario.js";
+import { probe } from "../../../pkg/admin/listeners/probes.ts";
+import type { ReadLevel, ReplicationError } from "../../../pkg/replication/index.ts";
+import { repeated, runsOf } from "../../support/lane-sampling.ts";
+import type { Member } from "../slowness/deployment.ts";
+import type { Layout } from "../slowness/layout.ts";
+import { runScenario, type Scenario } from "./scenario.ts";
 
 const BOUND_MS = 600;
 /** The simulated clocks drift by up to 2 %. */

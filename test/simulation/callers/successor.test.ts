@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
-import type { Member } from "../slowness/deployment.js";
-import type { Layout } from "../slowness/layout.js";
-import { durationOf, runScenario, type Scenario } from "./scenario.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { repeated, runsOf } from "../../support/lane-sampling.ts";
+import type { Member } from "../slowness/deployment.ts";
+import type { Layout } from "../slowness/layout.ts";
+import { durationOf, runScenario, type Scenario } from "./scenario.ts";
 
 const LAYOUTS: readonly Layout[] = [
   { mode: "raft", groups: [["a", "b", "c"]] },

@@ -3,11 +3,11 @@ import type {
   HaStandbyReplicator,
   MultiRegionReplicator,
   RaftReplicator,
-} from "../../../pkg/replication/client/index.js";
-import type { ReplicationError } from "../../../pkg/replication/index.js";
-import { importFromReleased } from "../../harness/released.js";
-import { CURRENT, type Deployment, type Member, type Release } from "../slowness/deployment.js";
-import { restartInTurn, type Target } from "./faults.js";
+} from "../../../pkg/replication/client/index.ts";
+import type { ReplicationError } from "../../../pkg/replication/index.ts";
+import { importFromReleased } from "../../harness/released.ts";
+import { CURRENT, type Deployment, type Member, type Release } from "../slowness/deployment.ts";
+import { restartInTurn, type Target } from "./faults.ts";
 
 const RAISE_MS = 30_000;
 

@@ -1,7 +1,7 @@
-import type { CoreWorld } from "./core-world.js";
-import { type SimKind, type SimProcess, TICK } from "./sim-process.js";
-import type { SharedFault } from "./swarm.js";
-import { Violation } from "./violation.js";
+import type { CoreWorld } from "./core-world.ts";
+import { type SimKind, type SimProcess, TICK } from "./sim-process.ts";
+import type { SharedFault } from "./swarm.ts";
+import { Violation } from "./violation.ts";
 
 interface ClientRequest<Kind extends string> {
   readonly kind: Kind;
@@ -27,14 +27,17 @@ export abstract class CoreRun<
   Fault extends string,
   RequestKind extends string,
 > {
+  readonly world: World;
+  readonly faults: readonly (Fault | SharedFault)[];
+  /** The failover timeout, in time units. */
+  readonly failoverTimeout: number;
   #ticket = 0;
 
-  constructor(
-    readonly world: World,
-    readonly faults: readonly (Fault | SharedFault)[],
-    /** The failover timeout, in time units. */
-    readonly failoverTimeout: number,
-  ) {}
+  constructor(world: World, faults: readonly (Fault | SharedFault)[], failoverTimeout: number) {
+    this.world = world;
+    this.faults = faults;
+    this.failoverTimeout = failoverTimeout;
+  }
 
   protected abstract client(): void;
   protected abstract writeTo(node: Node): void;

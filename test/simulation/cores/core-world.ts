@@ -1,9 +1,9 @@
-import type { LogIndex, NodeId, Position } from "../../../pkg/base/index.js";
-import type { SendEntries } from "../../../pkg/replication/core/sending.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { Timeline } from "../support/timeline.js";
-import type { Persist } from "./log-image.js";
+import type { LogIndex, NodeId, Position } from "../../../pkg/base/index.ts";
+import type { SendEntries } from "../../../pkg/replication/core/sending.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { Timeline } from "../support/timeline.ts";
+import type { Persist } from "./log-image.ts";
 import {
   DRIVER_STALL,
   type InputOf,
@@ -11,8 +11,8 @@ import {
   type SimKind,
   type SimProcess,
   TICK,
-} from "./sim-process.js";
-import type { WorldSwarm } from "./swarm.js";
+} from "./sim-process.ts";
+import type { WorldSwarm } from "./swarm.ts";
 
 /**
  * Links are reset when the faults end, so messages delayed this many ticks past that are dropped.
@@ -31,6 +31,9 @@ export interface WorldChecker<K extends SimKind, Node> {
 
 /** A simulation of cores, their disks and the network, in virtual time and from one seed. */
 export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
+  readonly swarm: WorldSwarm;
+  readonly random: SeededRandom;
+  readonly time: Timeline;
   abstract readonly checker: WorldChecker<K, Node>;
   readonly nodes = new Map<NodeId, Node>();
   readonly cuts = new Set<string>();
@@ -43,11 +46,14 @@ export abstract class CoreWorld<K extends SimKind, Node extends SimProcess<K>> {
   readonly ids: readonly NodeId[];
 
   constructor(
-    readonly swarm: WorldSwarm,
-    readonly random: SeededRandom,
+    swarm: WorldSwarm,
+    random: SeededRandom,
     count: number,
-    readonly time: Timeline = new Timeline(),
+    time: Timeline = new Timeline(),
   ) {
+    this.swarm = swarm;
+    this.random = random;
+    this.time = time;
     this.ids = Array.from({ length: count }, (_, at) => `n${at + 1}` as NodeId);
   }
 

@@ -1,4 +1,4 @@
-import { isViolation } from "./violation.js";
+import { isViolation } from "./violation.ts";
 
 export interface Finding {
   readonly seed: number;

@@ -1,7 +1,7 @@
-import { type LogIndex, NO_POSITION, type Position } from "../../../pkg/base/index.js";
-import type { Effect } from "../../../pkg/replication/core/effects.js";
-import type { Entry, HardState } from "../../../pkg/replication/ports/index.js";
-import type { TermRun } from "../../../pkg/replication/progress/index.js";
+import { type LogIndex, NO_POSITION, type Position } from "../../../pkg/base/index.ts";
+import type { Effect } from "../../../pkg/replication/core/effects.ts";
+import type { Entry, HardState } from "../../../pkg/replication/ports/index.ts";
+import type { TermRun } from "../../../pkg/replication/progress/index.ts";
 
 export type Persist = Extract<Effect, { kind: "persist" }>;
 

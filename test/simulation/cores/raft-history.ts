@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { decodeMembership, type Membership } from "../../../pkg/replication/raft/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { decodeMembership, type Membership } from "../../../pkg/replication/raft/index.ts";
 
 /** An entry that some node has committed. */
 export interface Committed {

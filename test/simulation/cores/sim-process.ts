@@ -1,10 +1,10 @@
-import type { LogIndex, NodeId, Position } from "../../../pkg/base/index.js";
-import type { CoreView, Effect, Input, Step } from "../../../pkg/replication/core/effects.js";
-import type { RecoveredLog } from "../../../pkg/replication/core/log.js";
-import type { EntriesSent, SendEntries } from "../../../pkg/replication/core/sending.js";
-import type { LogState } from "../../../pkg/replication/core/state.js";
-import type { SeededRandom } from "../../support/index.js";
-import { type LogImage, type Persist, tornOf } from "./log-image.js";
+import type { LogIndex, NodeId, Position } from "../../../pkg/base/index.ts";
+import type { CoreView, Effect, Input, Step } from "../../../pkg/replication/core/effects.ts";
+import type { RecoveredLog } from "../../../pkg/replication/core/log.ts";
+import type { EntriesSent, SendEntries } from "../../../pkg/replication/core/sending.ts";
+import type { LogState } from "../../../pkg/replication/core/state.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { type LogImage, type Persist, tornOf } from "./log-image.ts";
 
 export const TICK = 100;
 /** A gap longer than this between ticks is reported to the core as a stall. */
@@ -48,6 +48,10 @@ interface CoreOf<K extends SimKind> {
 
 /** The state of one simulated process and its disk. `CoreWorld` drives it. */
 export abstract class SimProcess<K extends SimKind> {
+  readonly id: NodeId;
+  /** Length of this node's tick in time units, which models clock drift. */
+  readonly tickUnits: number;
+  readonly clock: () => number;
   disk: string;
   abstract core: CoreOf<K>;
   abstract state: K["state"];
@@ -72,12 +76,10 @@ export abstract class SimProcess<K extends SimKind> {
   readonly queue: InputOf<K>[] = [];
   running = false;
 
-  constructor(
-    readonly id: NodeId,
-    /** Length of this node's tick in time units, which models clock drift. */
-    readonly tickUnits: number,
-    readonly clock: () => number,
-  ) {
+  constructor(id: NodeId, tickUnits: number, clock: () => number) {
+    this.id = id;
+    this.tickUnits = tickUnits;
+    this.clock = clock;
     this.disk = firstDiskOf(id);
     this.live = this.newImage();
     this.durable = this.newImage();

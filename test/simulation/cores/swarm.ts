@@ -1,4 +1,4 @@
-import type { Ratio, SeededRandom } from "../../support/index.js";
+import type { Ratio, SeededRandom } from "../../support/index.ts";
 
 /** The faults common to all simulations. */
 export type SharedFault =

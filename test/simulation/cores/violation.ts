@@ -1,4 +1,4 @@
-import { InvariantViolation } from "../../../pkg/base/index.js";
+import { InvariantViolation } from "../../../pkg/base/index.ts";
 
 /** A safety or liveness property was violated. */
 export class Violation extends Error {

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { Session } from "node:inspector/promises";
-import type { SimSystem } from "../../../pkg/simulation/sim-machine.js";
+import type { SimSystem } from "../../../pkg/simulation/sim-machine.ts";
 
 const ZERO = {
   calls: 0,

@@ -1,19 +1,19 @@
 /** Prints, as JSON, the work per operation of each workload, summed over a simulated cluster. */
 
 import assert from "node:assert/strict";
-import { loadConfig } from "../../../pkg/config/index.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
+import { loadConfig } from "../../../pkg/config/index.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
 import {
   SimMachine,
   SimNetwork,
   seededRandom,
   VirtualTime,
-} from "../../../pkg/simulation/index.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.js";
-import { Counters } from "./counters.js";
+} from "../../../pkg/simulation/index.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { openStateMachineOn } from "../../../pkg/wiring/open-state-machine.ts";
+import { Counters } from "./counters.ts";
 
 const LIMIT = { ticksMax: 1_000_000 };
 const ELECTED_BY_MS = 5_000;

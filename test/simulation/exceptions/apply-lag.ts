@@ -1,6 +1,6 @@
-import { delay } from "../../../pkg/runtime/index.js";
-import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.js";
-import type { Release, ReleaseCluster } from "../../support/release-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.ts";
+import type { Release, ReleaseCluster } from "../../support/release-cluster.ts";
 
 const lags = new WeakMap<object, () => Promise<void>>();
 

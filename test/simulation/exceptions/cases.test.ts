@@ -1,16 +1,16 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { SnapshotStore } from "../../../pkg/state-machine/snapshot-store.js";
-import { repetition } from "../../support/lane-sampling.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { SnapshotStore } from "../../../pkg/state-machine/snapshot-store.ts";
+import { repetition } from "../../support/lane-sampling.ts";
 import {
   type Release,
   ReleaseCluster,
   type Store,
   set,
   store,
-} from "../../support/release-cluster.js";
-import { enableLags, lagging } from "./apply-lag.js";
-import { SHORT_LOG } from "./run.js";
+} from "../../support/release-cluster.ts";
+import { enableLags, lagging } from "./apply-lag.ts";
+import { SHORT_LOG } from "./run.ts";
 
 const POISON = set(5 as never);
 const FAILED = {

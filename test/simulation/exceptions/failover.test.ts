@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { reject } from "../../../pkg/state-machine/definition.js";
-import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
-import { ReleaseCluster, set } from "../../support/release-cluster.js";
-import { enableLags, lagging } from "./apply-lag.js";
+import { reject } from "../../../pkg/state-machine/definition.ts";
+import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.ts";
+import { ReleaseCluster, set } from "../../support/release-cluster.ts";
+import { enableLags, lagging } from "./apply-lag.ts";
 
 const BAD = set("bad");
 const keysOf = ({ values }) => [...values.keys()];

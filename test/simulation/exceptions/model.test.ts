@@ -1,10 +1,10 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { ABORT_RULES } from "../../../pkg/replication/abort/core.js";
-import { Verification } from "../../../pkg/replication/verification/index.js";
-import { Replica } from "../../../pkg/replication/verification/replica.js";
-import { RequestCache } from "../../../pkg/state-machine/request-cache.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
-import { ExceptionRun } from "./run.js";
+import { ABORT_RULES } from "../../../pkg/replication/abort/core.ts";
+import { Verification } from "../../../pkg/replication/verification/index.ts";
+import { Replica } from "../../../pkg/replication/verification/replica.ts";
+import { RequestCache } from "../../../pkg/state-machine/request-cache.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { ExceptionRun } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? scaled(repeated(6, 100), 2_000));

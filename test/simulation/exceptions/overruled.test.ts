@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.js";
-import { ReleaseCluster, set } from "../../support/release-cluster.js";
-import { enableLags, lagging } from "./apply-lag.js";
+import { DefinedStateMachine } from "../../../pkg/state-machine/defined-state-machine.ts";
+import { ReleaseCluster, set } from "../../support/release-cluster.ts";
+import { enableLags, lagging } from "./apply-lag.ts";
 
 const sizeOf = ({ values }) => values.size;
 const releaseOf = (isFaulty: boolean) => ({

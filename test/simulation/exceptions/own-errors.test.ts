@@ -1,10 +1,10 @@
 import { isDeepStrictEqual, types } from "node:util";
 import { expect, it, onTestFinished, vi } from "vitest";
-import { codeIdOf } from "../../../pkg/state-machine/code-id.js";
-import { defineStateMachine, reject, withChecks } from "../../../pkg/state-machine/definition.js";
-import { RequestCache } from "../../../pkg/state-machine/request-cache.js";
-import { SnapshotStore } from "../../../pkg/state-machine/snapshot-store.js";
-import { ReleaseCluster } from "../../support/release-cluster.js";
+import { codeIdOf } from "../../../pkg/state-machine/code-id.ts";
+import { defineStateMachine, reject, withChecks } from "../../../pkg/state-machine/definition.ts";
+import { RequestCache } from "../../../pkg/state-machine/request-cache.ts";
+import { SnapshotStore } from "../../../pkg/state-machine/snapshot-store.ts";
+import { ReleaseCluster } from "../../support/release-cluster.ts";
 
 class Funds extends Error {
   code = "NO_FUNDS";

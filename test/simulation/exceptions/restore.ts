@@ -1,10 +1,10 @@
-import { chooseHistory, planRecovery, Repository } from "../../../pkg/backup/index.js";
-import { STORED_DEFINED } from "../../../pkg/data-dir/stored-kinds.js";
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
+import { chooseHistory, planRecovery, Repository } from "../../../pkg/backup/index.ts";
+import { STORED_DEFINED } from "../../../pkg/data-dir/stored-kinds.ts";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
 // A start imports this module, and virtual time would not wait for the file to be read.
-import "../../../pkg/wiring/restore/complete-restore.js";
-import { backupContent, stageApplication } from "../../../pkg/wiring/restore/stage-application.js";
-import { ReleaseCluster } from "../../support/release-cluster.js";
+import "../../../pkg/wiring/restore/complete-restore.ts";
+import { backupContent, stageApplication } from "../../../pkg/wiring/restore/stage-application.ts";
+import { ReleaseCluster } from "../../support/release-cluster.ts";
 
 /**
  * Stages a cluster's backup on a new standalone node, as `nornicctl restore` does.

@@ -1,14 +1,14 @@
 /** Commands that throw midway, under faults. The model is the list of calls without the failed ones. */
 import assert from "node:assert/strict";
-import { BoundFiles } from "../../../pkg/replication/abort/bound-files.js";
-import type { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { Health } from "../../../pkg/replication/health-types.js";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.js";
-import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.js";
-import type { EmbeddedMode } from "../../harness/embedded-cluster.js";
-import { type Release, ReleaseCluster, type Store } from "../../support/release-cluster.js";
-import { enableLags, lagging } from "./apply-lag.js";
-import { stageRestore } from "./restore.js";
+import { BoundFiles } from "../../../pkg/replication/abort/bound-files.ts";
+import type { ReplicationError } from "../../../pkg/replication/errors.ts";
+import type { Health } from "../../../pkg/replication/health-types.ts";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.ts";
+import { skipEntry } from "../../../pkg/wiring/skip/skip-entry.ts";
+import type { EmbeddedMode } from "../../harness/embedded-cluster.ts";
+import { type Release, ReleaseCluster, type Store } from "../../support/release-cluster.ts";
+import { enableLags, lagging } from "./apply-lag.ts";
+import { stageRestore } from "./restore.ts";
 
 export const SHORT_LOG = {
   NORNICDB_CLUSTER_RAFT_SNAPSHOT_THRESHOLD: "4",

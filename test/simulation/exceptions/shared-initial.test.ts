@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ReleaseCluster } from "../../support/release-cluster.js";
+import { ReleaseCluster } from "../../support/release-cluster.ts";
 
 function apply({ account }, amount) {
   if (amount < 0) throw new Error("insufficient funds");

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { sendAdminCommand } from "../../../pkg/replication/client/send.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { sendAdminCommand } from "../../../pkg/replication/client/send.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
 import {
   create,
   cutOff,
@@ -10,7 +10,7 @@ import {
   startRaft,
   startReplicatedRegion,
   suspend,
-} from "./deployments.js";
+} from "./deployments.ts";
 
 const send = (nodes: ConfiguredNodes, host: string, action, args = {}, timeoutMs?: number) =>
   sendAdminCommand(nodes.node(host).replicator, action, args, timeoutMs);

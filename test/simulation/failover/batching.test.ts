@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { createMemoryStorage } from "../../../pkg/storage/index.js";
-import { create, startPair } from "./deployments.js";
+import { createMemoryStorage } from "../../../pkg/storage/index.ts";
+import { create, startPair } from "./deployments.ts";
 
 /**
  * Writes at this interval, with syncs of 2 ms and a network without latency.

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { DEFAULT_LIMITS } from "../../../pkg/replication/index.js";
-import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
-import { startPair, startRaft } from "./deployments.js";
+import { DEFAULT_LIMITS } from "../../../pkg/replication/index.ts";
+import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.ts";
+import { startPair, startRaft } from "./deployments.ts";
 
 const put = (value: string) =>
   encodeOperations([{ op: "put_node", id: "k", properties: { value } }]);

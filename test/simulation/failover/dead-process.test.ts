@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft } from "./deployments.js";
+import { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft } from "./deployments.ts";
 
 /** Kills the leader just after a write. Returns how long the next write takes, in virtual time. */
 async function pauseAfterKill(nodes: ConfiguredNodes, leader = "a", through = "b") {

@@ -1,10 +1,10 @@
 import { onTestFinished } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import type { ReplicationError } from "../../../pkg/replication/index.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { encodeOperations, type MemoryStorage } from "../../../pkg/storage/index.js";
-import { openRegionStore } from "../accidents/stores.js";
-import { ConfiguredNodes, type Program, type Settings } from "../raft/configured-nodes.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import type { ReplicationError } from "../../../pkg/replication/index.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { encodeOperations, type MemoryStorage } from "../../../pkg/storage/index.ts";
+import { openRegionStore } from "../accidents/stores.ts";
+import { ConfiguredNodes, type Program, type Settings } from "../raft/configured-nodes.ts";
 
 const SECRET = "a secret of the pair and its witness";
 

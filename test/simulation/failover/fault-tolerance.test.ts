@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { ConfiguredNodes, type Settings } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft, startStandalone } from "./deployments.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { ConfiguredNodes, type Settings } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft, startStandalone } from "./deployments.ts";
 
 const ARBITERS: readonly Settings[] = [
   {},

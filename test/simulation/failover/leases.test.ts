@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { HaStandbyReplicator, type RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.js";
+import { HaStandbyReplicator, type RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.ts";
 import {
   create,
   cutOff,
@@ -12,7 +12,7 @@ import {
   startPair,
   startRaft,
   suspend,
-} from "./deployments.js";
+} from "./deployments.ts";
 
 const LONG_TIMINGS = {
   RAFT_ELECTION_TIMEOUT: "5s",

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
-import type { ConfiguredNodes, Program } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft } from "./deployments.js";
+import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.ts";
+import type { ConfiguredNodes, Program } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft } from "./deployments.ts";
 
 const MIB = 2 ** 20;
 const RESERVE_BYTES = 16 * MIB;

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { create, cutOff, elapsedMs, pairSettings, startPair } from "./deployments.js";
+import { create, cutOff, elapsedMs, pairSettings, startPair } from "./deployments.ts";
 
 const leaders = (nodes, hosts = "ab") =>
   [...hosts].filter((host) => nodes.node(host).replicator.isLeader());

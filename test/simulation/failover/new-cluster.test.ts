@@ -1,5 +1,5 @@
 import { expect, test } from "vitest";
-import { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { ConfiguredNodes } from "../raft/configured-nodes.ts";
 
 const HOSTS = ["a", "b", "c"];
 

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.js";
-import { type NodeTime, VirtualTime } from "../../support/index.js";
-import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft, startRegions, startStandalone } from "./deployments.js";
+import type { HaStandbyReplicator } from "../../../pkg/replication/client/index.ts";
+import { type NodeTime, VirtualTime } from "../../support/index.ts";
+import type { ConfiguredNodes, Settings } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft, startRegions, startStandalone } from "./deployments.ts";
 
 const OVERDUE = {
   state: "unavailable",

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { create, cutOff, elapsedMs, pairSettings, startPair, startRaft } from "./deployments.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { create, cutOff, elapsedMs, pairSettings, startPair, startRaft } from "./deployments.ts";
 
 const THREE_NODES = { HA_PEERS: "a:a:7688,b:b:7688,c:c:7688" };
 const SLOW_LINK = { delayMsMin: 150, delayMsMax: 150 };

@@ -1,12 +1,12 @@
 import { readFileSync } from "node:fs";
 import { expect, it } from "vitest";
-import { PROBLEM_KINDS } from "../../../pkg/replication/catalogue.js";
-import { clusterProblems } from "../../../pkg/replication/health/cluster.js";
-import { needsAttention } from "../../../pkg/replication/health/verdict.js";
-import type { Health } from "../../../pkg/replication/index.js";
-import { seededRandom } from "../../support/index.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { PROBLEM_KINDS } from "../../../pkg/replication/catalogue.ts";
+import { clusterProblems } from "../../../pkg/replication/health/cluster.ts";
+import { needsAttention } from "../../../pkg/replication/health/verdict.ts";
+import type { Health } from "../../../pkg/replication/index.ts";
+import { seededRandom } from "../../support/index.ts";
+import { repeated, runsOf } from "../../support/lane-sampling.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
 import {
   create,
   cutOff,
@@ -15,7 +15,7 @@ import {
   startRaft,
   startRegions,
   startStandalone,
-} from "./deployments.js";
+} from "./deployments.ts";
 
 /** Longer than a watch of the arbiter and its timeout, which detect a silent one last. */
 const DETECTION_MS = 20_000;

@@ -1,15 +1,15 @@
 /** Breaks what only a later event needs, reads the verdict, and then lets the event happen. */
 
 import { expect, it } from "vitest";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
 import {
   create,
   pairSettings,
   startPair,
   startRaft,
   startReplicatedRegion,
-} from "./deployments.js";
+} from "./deployments.ts";
 
 /** One interval and one retry. */
 const DETECTION_MS = 67_000;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { startPair, startRaft, suspend } from "./deployments.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { startPair, startRaft, suspend } from "./deployments.ts";
 
 /** Suspends the hosts for `stallMs` after every `runMs`, as a saturated machine does. */
 async function stallRepeatedly(

@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { sendCommand } from "../../../pkg/replication/admin/admin-rpc.js";
-import { MessageType, type PeerConnection } from "../../../pkg/replication/ports/index.js";
-import { REQUESTS } from "../../../pkg/replication/requests.js";
-import { TcpTransport } from "../../../pkg/transport/tcp/tcp-transport.js";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
+import { sendCommand } from "../../../pkg/replication/admin/admin-rpc.ts";
+import { MessageType, type PeerConnection } from "../../../pkg/replication/ports/index.ts";
+import { REQUESTS } from "../../../pkg/replication/requests.ts";
+import { TcpTransport } from "../../../pkg/transport/tcp/tcp-transport.ts";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
 import {
   cutOff,
   startPair,
@@ -11,7 +11,7 @@ import {
   startRaft,
   startReplicatedRegion,
   startStandalone,
-} from "./deployments.js";
+} from "./deployments.ts";
 
 const NAMES =
   `compact, reclaim space, upgrade status, finish upgrade, accounts, describe, failovers,

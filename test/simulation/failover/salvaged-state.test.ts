@@ -1,6 +1,6 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { HaMode } from "../../../pkg/replication/ha-standby/mode.js";
-import { ReleaseCluster, set, store } from "../../support/release-cluster.js";
+import { HaMode } from "../../../pkg/replication/ha-standby/mode.ts";
+import { ReleaseCluster, set, store } from "../../support/release-cluster.ts";
 
 const SETTINGS = {
   NORNICDB_CLUSTER_HA_SYNC_MODE: "async",

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { ConfiguredNodes } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft, startReplicatedRegion } from "./deployments.js";
+import type { ConfiguredNodes } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft, startReplicatedRegion } from "./deployments.ts";
 
 /** Writes twice a second through `b`, and requires that every write succeeds. */
 async function writeFor(nodes: ConfiguredNodes, seconds: number, before = () => {}) {

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { create, startPair } from "./deployments.js";
+import { create, startPair } from "./deployments.ts";
 
 it.each([1, 8, 15, 60])(
   "HA-25 the standby takes over as soon as the lease is released, which takes %i ms",

@@ -1,8 +1,8 @@
 import { describe, expect, it, vi } from "vitest";
-import { StateMachineError } from "../../../pkg/replication/ports/index.js";
-import { createMemoryStorage } from "../../../pkg/storage/index.js";
-import type { ConfiguredNodes, Program } from "../raft/configured-nodes.js";
-import { create, startPair, startRaft } from "./deployments.js";
+import { StateMachineError } from "../../../pkg/replication/ports/index.ts";
+import { createMemoryStorage } from "../../../pkg/storage/index.ts";
+import type { ConfiguredNodes, Program } from "../raft/configured-nodes.ts";
+import { create, startPair, startRaft } from "./deployments.ts";
 
 const FAST = { HA_HEARTBEAT_MS: "200", HA_FAILOVER_TIMEOUT: "1s", HA_LEASE_TTL: "1s" };
 

@@ -21,6 +21,7 @@ export interface File {
 export type Files = ReadonlyMap<string, File>;
 
 export class Disk {
+  readonly unique: () => string;
   readonly files = new Map<string, File>();
   /** Every state since an instance started on files that came from the log. */
   history: Files[] = [];
@@ -31,7 +32,9 @@ export class Disk {
   /** The kernel queues the event of a write only after its bytes can be read. */
   #lateEvent: string | undefined;
 
-  constructor(readonly unique: () => string) {}
+  constructor(unique: () => string) {
+    this.unique = unique;
+  }
 
   create(path: string, content: Omit<File, "id">): void {
     this.files.set(path, { ...content, id: this.unique() });

@@ -1,6 +1,6 @@
 /** The log of the cuts, and the checks. They know only the states that a disk has had. */
 
-import { type File, type Files, FOREIGN, PATHS } from "./cut-disk.js";
+import { type File, type Files, FOREIGN, PATHS } from "./cut-disk.ts";
 
 export interface Logged {
   readonly index: number;

@@ -1,12 +1,12 @@
 /** Performs the steps of the cores as the thread of the files does. Anything can happen at each `yield`. */
 
-import { type Cut, newCut, stepCut, unitOf } from "../../../pkg/files/core/cut.js";
-import { type Amount, type Growth, pastLimits } from "../../../pkg/files/core/growth.js";
-import { planPath, planStart } from "../../../pkg/files/core/plan.js";
-import type { FileRules } from "../../../pkg/files/core/rules.js";
-import type { Reading } from "../../../pkg/files/core/view.js";
-import { type Below, DATABASE, Disk, type File, PATHS } from "./cut-disk.js";
-import type { Entry, Log, Logged } from "./cut-log.js";
+import { type Cut, newCut, stepCut, unitOf } from "../../../pkg/files/core/cut.ts";
+import { type Amount, type Growth, pastLimits } from "../../../pkg/files/core/growth.ts";
+import { planPath, planStart } from "../../../pkg/files/core/plan.ts";
+import type { FileRules } from "../../../pkg/files/core/rules.ts";
+import type { Reading } from "../../../pkg/files/core/view.ts";
+import { type Below, DATABASE, Disk, type File, PATHS } from "./cut-disk.ts";
+import type { Entry, Log, Logged } from "./cut-log.ts";
 
 /** What the thread does around the cores. A planted bug leaves one out. */
 export type Duty = "whole cut" | "stamps" | "scan";
@@ -43,6 +43,7 @@ const versionOf = ({ index, source, file }: Logged) => ({
 });
 
 export class Member {
+  readonly world: Surroundings;
   readonly disk: Disk;
   readonly record = new Map<string, Logged>();
   readonly setAside = new Set<string>();
@@ -57,7 +58,8 @@ export class Member {
   /** Written, and not recorded before a crash. If a restore drops that version, it counts as an edit. */
   readonly #unrecorded = new Set<string>();
 
-  constructor(readonly world: Surroundings) {
+  constructor(world: Surroundings) {
+    this.world = world;
     this.disk = new Disk(world.unique);
   }
 

@@ -1,11 +1,11 @@
 /** Three members, an application of several processes, a program outside it, and a log that fails. */
 
-import type { Amount } from "../../../pkg/files/core/growth.js";
-import { FILE_RULES, type FileRules } from "../../../pkg/files/core/rules.js";
-import { seededRandom } from "../../../pkg/simulation/index.js";
-import { type Below, FOREIGN, PATHS, PLAIN, TASKS } from "./cut-disk.js";
-import { type Entry, Log } from "./cut-log.js";
-import { type Duty, type Instance, Member, type Surroundings } from "./cut-member.js";
+import type { Amount } from "../../../pkg/files/core/growth.ts";
+import { FILE_RULES, type FileRules } from "../../../pkg/files/core/rules.ts";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
+import { type Below, FOREIGN, PATHS, PLAIN, TASKS } from "./cut-disk.ts";
+import { type Entry, Log } from "./cut-log.ts";
+import { type Duty, type Instance, Member, type Surroundings } from "./cut-member.ts";
 
 const STEPS = 3_000;
 const PROCESSES = 3;
@@ -19,6 +19,8 @@ export interface Bug {
 }
 
 class World implements Surroundings {
+  readonly below: Below;
+  readonly counts: Map<string, number>;
   readonly log = new Log();
   readonly rules: FileRules;
   readonly omitted: Duty | undefined;
@@ -41,11 +43,9 @@ class World implements Surroundings {
   #suspendedSteps = 0;
   #serial = 0;
 
-  constructor(
-    readonly below: Below,
-    bug: Bug,
-    readonly counts: Map<string, number>,
-  ) {
+  constructor(below: Below, bug: Bug, counts: Map<string, number>) {
+    this.below = below;
+    this.counts = counts;
     this.rules = { ...FILE_RULES, ...bug.rules };
     this.omitted = bug.omitted;
     this.limits = { count: this.pick([5, 99, 99, 99]), bytes: this.pick([12, 99, 99]) };

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { type Bug, runCuts } from "./cut-model.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { type Bug, runCuts } from "./cut-model.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);

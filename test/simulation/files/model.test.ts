@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { FILE_RULES } from "../../../pkg/files/core/rules.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { runModel } from "./model.js";
+import { FILE_RULES } from "../../../pkg/files/core/rules.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { runModel } from "./model.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);

@@ -3,10 +3,10 @@
  * of records and plans: they follow each content from the disk on which it first appeared.
  */
 
-import { planPath, type Step } from "../../../pkg/files/core/plan.js";
-import type { FileRules } from "../../../pkg/files/core/rules.js";
-import type { Content, Phase } from "../../../pkg/files/core/view.js";
-import { seededRandom } from "../../../pkg/simulation/index.js";
+import { planPath, type Step } from "../../../pkg/files/core/plan.ts";
+import type { FileRules } from "../../../pkg/files/core/rules.ts";
+import type { Content, Phase } from "../../../pkg/files/core/view.ts";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
 
 const PATHS = ["key", "upload"];
 const STEPS = 400;
@@ -45,6 +45,8 @@ const contentOf = (data: string | undefined): Content | undefined =>
   data === undefined ? undefined : { data, attributes: "" };
 
 class World {
+  readonly rules: FileRules | undefined;
+  readonly below: (bound: number) => number;
   readonly violations = new Set<string>();
   readonly members = [new Member(), new Member(), new Member()];
   log: Entry[] = [];
@@ -54,10 +56,10 @@ class World {
   readonly foreign = new Set<string>();
   #count = 0;
 
-  constructor(
-    readonly rules: FileRules | undefined,
-    readonly below: (bound: number) => number,
-  ) {}
+  constructor(rules: FileRules | undefined, below: (bound: number) => number) {
+    this.rules = rules;
+    this.below = below;
+  }
 
   pick<T>(items: readonly T[]): T {
     return items[this.below(items.length)];

@@ -1,6 +1,6 @@
-import type { NodeId, Term } from "../../../pkg/base/index.js";
-import type { ArbiterRequest } from "../../../pkg/replication/ha-standby/core/index.js";
-import type { LeaseRecord } from "../../../pkg/replication/ports/index.js";
+import type { NodeId, Term } from "../../../pkg/base/index.ts";
+import type { ArbiterRequest } from "../../../pkg/replication/ha-standby/core/index.ts";
+import type { LeaseRecord } from "../../../pkg/replication/ports/index.ts";
 
 export interface ArbiterResponse {
   readonly ok: boolean;
@@ -9,6 +9,9 @@ export interface ArbiterResponse {
 
 /** A linearizable lease register with its own clock, standing in for a witness or etcd. */
 export class SimArbiter {
+  readonly now: () => number;
+  /** The lease TTL in simulation time, including this clock's drift. */
+  readonly ttl: number;
   epoch = 0;
   holder: NodeId | null = null;
   inSync: readonly NodeId[] = [];
@@ -19,11 +22,10 @@ export class SimArbiter {
   #endsAt = 0;
   #released = false;
 
-  constructor(
-    readonly now: () => number,
-    /** The lease TTL in simulation time, including this clock's drift. */
-    readonly ttl: number,
-  ) {}
+  constructor(now: () => number, ttl: number) {
+    this.now = now;
+    this.ttl = ttl;
+  }
 
   record(): LeaseRecord {
     const held = this.holder !== null && !this.#released && this.now() < this.#endsAt;

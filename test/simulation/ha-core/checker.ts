@@ -1,12 +1,12 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { HaEffect, HaInput, HaState } from "../../../pkg/replication/ha-standby/core/index.js";
-import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import type { Persist } from "../cores/log-image.js";
-import { Violation } from "../cores/violation.js";
-import type { SimArbiter } from "./arbiter.js";
-import type { SimNode } from "./sim-node.js";
-import type { Swarm } from "./swarm.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { HaEffect, HaInput, HaState } from "../../../pkg/replication/ha-standby/core/index.ts";
+import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import type { Persist } from "../cores/log-image.ts";
+import { Violation } from "../cores/violation.ts";
+import type { SimArbiter } from "./arbiter.ts";
+import type { SimNode } from "./sim-node.ts";
+import type { Swarm } from "./swarm.ts";
 
 interface Acked {
   readonly entry: Entry;
@@ -30,6 +30,9 @@ interface Ticket {
 
 /** Checks the safety invariants after every step, with a global view that no node has. */
 export class Checker {
+  readonly swarm: Swarm;
+  readonly nodes: ReadonlyMap<NodeId, SimNode>;
+  readonly arbiter: SimArbiter;
   /** All acknowledged writes, in acknowledgement order. */
   readonly acked: Acked[] = [];
   readonly salvaged = new Set<Uint8Array>();
@@ -59,11 +62,11 @@ export class Checker {
   promotions = 0;
   lostByMode = 0;
 
-  constructor(
-    readonly swarm: Swarm,
-    readonly nodes: ReadonlyMap<NodeId, SimNode>,
-    readonly arbiter: SimArbiter,
-  ) {}
+  constructor(swarm: Swarm, nodes: ReadonlyMap<NodeId, SimNode>, arbiter: SimArbiter) {
+    this.swarm = swarm;
+    this.nodes = nodes;
+    this.arbiter = arbiter;
+  }
 
   /** Whether the configuration guarantees a single acknowledging primary. */
   get isExclusive(): boolean {

@@ -1,6 +1,6 @@
-import { type Finding, findViolation, type Seeds } from "../cores/find-violation.js";
-import { type Mutation, mutate } from "./mutations.js";
-import { runSeed } from "./run.js";
+import { type Finding, findViolation, type Seeds } from "../cores/find-violation.ts";
+import { type Mutation, mutate } from "./mutations.ts";
+import { runSeed } from "./run.ts";
 
 /** The first seed that exposes the planted bug, if any. */
 export function findMutation(

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import { RULES } from "../../../pkg/replication/ha-standby/core/index.js";
-import { partsOf, runsOf } from "../../support/lane-sampling.js";
-import { findMutation } from "./find-mutations.js";
-import { MUTATIONS } from "./mutations.js";
-import { runAdminCommands, runSeed } from "./run.js";
-import { CORNERS, cornerOf } from "./swarm.js";
+import { RULES } from "../../../pkg/replication/ha-standby/core/index.ts";
+import { partsOf, runsOf } from "../../support/lane-sampling.ts";
+import { findMutation } from "./find-mutations.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { runAdminCommands, runSeed } from "./run.ts";
+import { CORNERS, cornerOf } from "./swarm.ts";
 
 /**
  * `SIM_SEED`, `SIM_COUNT` and `SIM_STEPS` set the first seed, the number of runs and their length.

@@ -1,4 +1,4 @@
-import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/index.js";
+import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/index.ts";
 
 /** A planted bug: the production rules with one decision replaced. */
 export interface Mutation {

@@ -1,11 +1,11 @@
-import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/index.js";
-import { CoreRun } from "../cores/core-run.js";
-import { TICK } from "../cores/sim-process.js";
-import { expandByWeight, type SharedFault } from "../cores/swarm.js";
-import { Violation } from "../cores/violation.js";
-import type { HaKind, SimNode } from "./sim-node.js";
-import { type Fault, type Swarm, swarmOf } from "./swarm.js";
-import { FAILOVER_TICKS, World } from "./world.js";
+import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/index.ts";
+import { CoreRun } from "../cores/core-run.ts";
+import { TICK } from "../cores/sim-process.ts";
+import { expandByWeight, type SharedFault } from "../cores/swarm.ts";
+import { Violation } from "../cores/violation.ts";
+import type { HaKind, SimNode } from "./sim-node.ts";
+import { type Fault, type Swarm, swarmOf } from "./swarm.ts";
+import { FAILOVER_TICKS, World } from "./world.ts";
 
 export interface Report {
   readonly seed: number;

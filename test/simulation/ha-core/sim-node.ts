@@ -1,4 +1,4 @@
-import type { NodeId, Position } from "../../../pkg/base/index.js";
+import type { NodeId, Position } from "../../../pkg/base/index.ts";
 import {
   createHaCore,
   type HaCore,
@@ -7,11 +7,11 @@ import {
   type HaOptions,
   type HaState,
   type Rules,
-} from "../../../pkg/replication/ha-standby/core/index.js";
-import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { LogImage } from "../cores/log-image.js";
-import { SimProcess } from "../cores/sim-process.js";
+} from "../../../pkg/replication/ha-standby/core/index.ts";
+import type { HaMessage } from "../../../pkg/replication/ha-standby/messages.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { LogImage } from "../cores/log-image.ts";
+import { SimProcess } from "../cores/sim-process.ts";
 
 /** A disk's log, together with the compacted entries that its state machine reflects. */
 export class HaImage extends LogImage {
@@ -59,6 +59,8 @@ export interface HaKind {
 
 /** A simulated hot standby node and its disk. */
 export class SimNode extends SimProcess<HaKind> {
+  readonly optionsOf: (disk: string) => HaOptions;
+  readonly rules: Rules;
   core: HaCore;
   state: HaState;
   /** Digest of the state machine by position. */
@@ -70,12 +72,14 @@ export class SimNode extends SimProcess<HaKind> {
 
   constructor(
     id: NodeId,
-    readonly optionsOf: (disk: string) => HaOptions,
-    readonly rules: Rules,
+    optionsOf: (disk: string) => HaOptions,
+    rules: Rules,
     tickUnits: number,
     clock: () => number,
   ) {
     super(id, tickUnits, clock);
+    this.optionsOf = optionsOf;
+    this.rules = rules;
     this.core = this.newCore();
     this.state = this.core.initial;
   }

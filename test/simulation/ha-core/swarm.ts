@@ -1,6 +1,6 @@
-import type { HaOptions } from "../../../pkg/replication/ha-standby/core/index.js";
-import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.js";
+import type { HaOptions } from "../../../pkg/replication/ha-standby/core/index.ts";
+import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.ts";
+import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.ts";
 
 /**
  * The parameters of one run, derived from its seed (swarm testing). Times are in units; one tick is

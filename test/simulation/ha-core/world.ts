@@ -1,19 +1,19 @@
-import type { NodeId, Position } from "../../../pkg/base/index.js";
+import type { NodeId, Position } from "../../../pkg/base/index.ts";
 import type {
   HaEffect,
   HaInput,
   HaState,
   Rules,
-} from "../../../pkg/replication/ha-standby/core/index.js";
-import { toWalBatch } from "../../../pkg/replication/ha-standby/messages.js";
-import { seededRandom } from "../../support/index.js";
-import { CoreWorld } from "../cores/core-world.js";
-import { TICK } from "../cores/sim-process.js";
-import { Violation } from "../cores/violation.js";
-import { SimArbiter } from "./arbiter.js";
-import { Checker, isLossAccepted } from "./checker.js";
-import { digestAfter, type HaKind, SimNode } from "./sim-node.js";
-import type { Swarm } from "./swarm.js";
+} from "../../../pkg/replication/ha-standby/core/index.ts";
+import { toWalBatch } from "../../../pkg/replication/ha-standby/messages.ts";
+import { seededRandom } from "../../support/index.ts";
+import { CoreWorld } from "../cores/core-world.ts";
+import { TICK } from "../cores/sim-process.ts";
+import { Violation } from "../cores/violation.ts";
+import { SimArbiter } from "./arbiter.ts";
+import { Checker, isLossAccepted } from "./checker.ts";
+import { digestAfter, type HaKind, SimNode } from "./sim-node.ts";
+import type { Swarm } from "./swarm.ts";
 
 export const FAILOVER_TICKS = 12;
 const TTL_TICKS = 10;
@@ -23,6 +23,7 @@ const snapshotKey = ({ index, term }: Position) => `${index}@${term}`;
 
 /** A cluster with its disks, arbiter and network, running in virtual time from one seed. */
 export class World extends CoreWorld<HaKind, SimNode> {
+  override readonly swarm: Swarm;
   readonly checker: Checker;
   readonly arbiter: SimArbiter;
   /** Nodes that cannot reach the arbiter. */
@@ -33,11 +34,9 @@ export class World extends CoreWorld<HaKind, SimNode> {
    */
   noBootUntil = 0;
 
-  constructor(
-    override readonly swarm: Swarm,
-    rules: Rules,
-  ) {
+  constructor(swarm: Swarm, rules: Rules) {
     super(swarm, seededRandom(`ha-world-${swarm.seed}`), swarm.nodes);
+    this.swarm = swarm;
     const slow = this.random.between(-swarm.driftPercent, swarm.driftPercent);
     this.arbiter = new SimArbiter(() => this.now, TTL_TICKS * (TICK + slow));
     this.checker = new Checker(swarm, this.nodes, this.arbiter);

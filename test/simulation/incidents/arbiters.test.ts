@@ -1,14 +1,14 @@
 /** Only running nodes use an arbiter, so these incidents run a whole pair and its witness. */
 
 import { expect, it } from "vitest";
-import type { Client } from "../../../cmd/nornicctl/client.js";
-import { examineNode } from "../../../cmd/nornicctl/doctor/problems.js";
-import type { RunningNode } from "../../../cmd/nornicctl/doctor/recovery/context.js";
-import type { Plan } from "../../../cmd/nornicctl/doctor/recovery/plan.js";
-import { planRunning } from "../../../cmd/nornicctl/doctor/recovery/running.js";
-import { clusterStatus, replicationHealth } from "../../../pkg/admin/http/routes/health-body.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { cutOff, pairSettings, startPair } from "../failover/deployments.js";
+import type { Client } from "../../../cmd/nornicctl/client.ts";
+import { examineNode } from "../../../cmd/nornicctl/doctor/problems.ts";
+import type { RunningNode } from "../../../cmd/nornicctl/doctor/recovery/context.ts";
+import type { Plan } from "../../../cmd/nornicctl/doctor/recovery/plan.ts";
+import { planRunning } from "../../../cmd/nornicctl/doctor/recovery/running.ts";
+import { clusterStatus, replicationHealth } from "../../../pkg/admin/http/routes/health-body.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { cutOff, pairSettings, startPair } from "../failover/deployments.ts";
 
 type Pair = Awaited<ReturnType<typeof startPair>>;
 

@@ -1,15 +1,15 @@
 import assert from "node:assert/strict";
 import { expect, it } from "vitest";
-import { resolveOperand } from "../../../cmd/nornicctl/commands/rebuild/rebuild.js";
-import type { Plan, Remedy } from "../../../cmd/nornicctl/doctor/recovery/plan.js";
+import { resolveOperand } from "../../../cmd/nornicctl/commands/rebuild/rebuild.ts";
+import type { Plan, Remedy } from "../../../cmd/nornicctl/doctor/recovery/plan.ts";
 import {
   planCopies,
   planUnreadableBackup,
-} from "../../../cmd/nornicctl/doctor/recovery/plan-copies.js";
-import type { Copy } from "../../../pkg/wiring/copies/copy.js";
-import { copiesOf, type Inventory } from "../../../pkg/wiring/copies/inventory.js";
-import { seededRandom } from "../../support/index.js";
-import { repeated } from "../../support/lane-sampling.js";
+} from "../../../cmd/nornicctl/doctor/recovery/plan-copies.ts";
+import type { Copy } from "../../../pkg/wiring/copies/copy.ts";
+import { copiesOf, type Inventory } from "../../../pkg/wiring/copies/inventory.ts";
+import { seededRandom } from "../../support/index.ts";
+import { repeated } from "../../support/lane-sampling.ts";
 import {
   acknowledged,
   canStart,
@@ -21,8 +21,8 @@ import {
   recoverable,
   responding,
   visibleLines,
-} from "./model.js";
-import { SET_ASIDE, stage } from "./stage.js";
+} from "./model.ts";
+import { SET_ASIDE, stage } from "./stage.ts";
 
 const FIRST = Number(process.env.SIM_FIRST ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? repeated(200, 2_000));

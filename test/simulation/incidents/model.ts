@@ -1,6 +1,6 @@
 /** Generates an incident as plain lists of entries, and is the oracle for it. Uses no product code. */
 
-import type { SeededRandom } from "../../../pkg/simulation/seeded-random.js";
+import type { SeededRandom } from "../../../pkg/simulation/seeded-random.ts";
 
 export interface ModelEntry {
   /** Unique among all histories. */

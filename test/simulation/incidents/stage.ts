@@ -1,28 +1,28 @@
 /** Writes a model as real log files and backup objects, and reads them with the product's code. */
 
-import { packEntries } from "../../../pkg/backup/entry-codec.js";
-import { encodeIdentity, FIRST_TENURE } from "../../../pkg/backup/identity.js";
-import { identityName, pointName, segmentName } from "../../../pkg/backup/names.js";
-import { Repository } from "../../../pkg/backup/repository.js";
-import { type NodeId, type Position, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import type { Health } from "../../../pkg/replication/health-types.js";
-import { type History, writeStoredHistory } from "../../../pkg/replication/history/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { BackupCopies } from "../../../pkg/wiring/copies/backup-copies.js";
-import type { Copies, Copy } from "../../../pkg/wiring/copies/copy.js";
+import { packEntries } from "../../../pkg/backup/entry-codec.ts";
+import { encodeIdentity, FIRST_TENURE } from "../../../pkg/backup/identity.ts";
+import { identityName, pointName, segmentName } from "../../../pkg/backup/names.ts";
+import { Repository } from "../../../pkg/backup/repository.ts";
+import { type NodeId, type Position, toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import type { Health } from "../../../pkg/replication/health-types.ts";
+import { type History, writeStoredHistory } from "../../../pkg/replication/history/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import { BackupCopies } from "../../../pkg/wiring/copies/backup-copies.ts";
+import type { Copies, Copy } from "../../../pkg/wiring/copies/copy.ts";
 import {
   type DirectoryCopies,
   directoryCopies,
   type StoreCheck,
-} from "../../../pkg/wiring/copies/directory-copies.js";
-import { type Inventory, verifyBackup } from "../../../pkg/wiring/copies/inventory.js";
-import { peerCopies } from "../../../pkg/wiring/copies/peer-copies.js";
-import type { MemberReport } from "../../../pkg/wiring/survey-members.js";
-import { MemoryBucket, unavailable } from "../../support/backup/memory-bucket.js";
-import { seededRandom } from "../../support/index.js";
-import { entry, hardState, newLogFixture } from "../log-fixture.js";
+} from "../../../pkg/wiring/copies/directory-copies.ts";
+import { type Inventory, verifyBackup } from "../../../pkg/wiring/copies/inventory.ts";
+import { peerCopies } from "../../../pkg/wiring/copies/peer-copies.ts";
+import type { MemberReport } from "../../../pkg/wiring/survey-members.ts";
+import { MemoryBucket, unavailable } from "../../support/backup/memory-bucket.ts";
+import { seededRandom } from "../../support/index.ts";
+import { entry, hardState, newLogFixture } from "../log-fixture.ts";
 import {
   type Backup,
   committedOf,
@@ -30,7 +30,7 @@ import {
   type Line,
   type Member,
   type Model,
-} from "./model.js";
+} from "./model.ts";
 
 export const SET_ASIDE = "rejoin-1";
 

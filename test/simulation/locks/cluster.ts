@@ -1,12 +1,12 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { isBelowFloor } from "../../../pkg/replication/ports/format-level.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { Machine, type NodeProcess } from "../queries/machine.js";
-import { settleDisk } from "../support/settle-disk.js";
+import { isBelowFloor } from "../../../pkg/replication/ports/format-level.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { Machine, type NodeProcess } from "../queries/machine.ts";
+import { settleDisk } from "../support/settle-disk.ts";
 
 export const LOCK_MODES = ["standalone", "raft", "ha_standby"] as const;
 export type ClusterMode = (typeof LOCK_MODES)[number];

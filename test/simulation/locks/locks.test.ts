@@ -1,22 +1,22 @@
 import { beforeAll, describe, expect, it, vi } from "vitest";
-import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.js";
-import { CommitHistory } from "../../../pkg/database/txn/coordinator/commit-history.js";
-import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.js";
-import { WriteHistory } from "../../../pkg/database/txn/coordinator/write-history.js";
-import { NO_SNAPSHOT, type Propose } from "../../../pkg/database/txn/index.js";
-import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.js";
-import { openSession, runSeed } from "./workload.js";
+import { STORAGE_COMMAND_RULES } from "../../../pkg/database/txn/coordinator/command-rules.ts";
+import { CommitHistory } from "../../../pkg/database/txn/coordinator/commit-history.ts";
+import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.ts";
+import { WriteHistory } from "../../../pkg/database/txn/coordinator/write-history.ts";
+import { NO_SNAPSHOT, type Propose } from "../../../pkg/database/txn/index.ts";
+import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.ts";
+import { openSession, runSeed } from "./workload.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(8);
 
 /** A module that is imported during a run would make virtual time pass. */
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

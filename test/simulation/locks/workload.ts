@@ -1,6 +1,6 @@
-import { type Execution, type Session, TransactionError } from "../../../pkg/database/txn/index.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
-import { type ClusterMode, LockCluster, type Running, running } from "./cluster.js";
+import { type Execution, type Session, TransactionError } from "../../../pkg/database/txn/index.ts";
+import { ReplicationError } from "../../../pkg/replication/index.ts";
+import { type ClusterMode, LockCluster, type Running, running } from "./cluster.ts";
 
 /**
  * Each counter is incremented by writing back the value read, without a version check, so that only

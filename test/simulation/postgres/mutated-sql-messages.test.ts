@@ -1,13 +1,13 @@
 import { expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.ts";
 import {
   messageOf,
   openBareConnection,
   requests,
   STARTUP,
   settle,
-} from "../../support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-fixture.js";
+} from "../../support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../support/sql/sql-fixture.ts";
 
 /** The number of corrupted messages, each sent among valid ones. `SIM_COUNT` overrides it. */
 const COUNT = Number(process.env.SIM_COUNT ?? 500);

@@ -1,12 +1,12 @@
 import { beforeAll, expect, it, onTestFinished } from "vitest";
-import { NO_SNAPSHOT } from "../../../pkg/database/txn/protocol.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import { repeated } from "../../support/lane-sampling.js";
-import type { NodeProcess } from "./machine.js";
-import { QueriesSimulation } from "./simulation.js";
+import { NO_SNAPSHOT } from "../../../pkg/database/txn/protocol.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import type { NodeProcess } from "./machine.ts";
+import { QueriesSimulation } from "./simulation.ts";
 
 // Virtual time does not wait for an import.
-beforeAll(() => import("../../../pkg/database/session/cypher/local-host.js").then(() => {}));
+beforeAll(() => import("../../../pkg/database/session/cypher/local-host.ts").then(() => {}));
 
 type Outcome = number | string;
 
@@ -15,7 +15,11 @@ const put = (id: string, value: unknown = 0) =>
 
 /** The embedded graph's writes on one node. */
 class Application {
-  constructor(readonly process: NodeProcess) {}
+  readonly process: NodeProcess;
+
+  constructor(process: NodeProcess) {
+    this.process = process;
+  }
 
   /** Resolves to the log index, or the error code. */
   write(operations: readonly Operation[]): Promise<Outcome> {

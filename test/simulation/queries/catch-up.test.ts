@@ -1,9 +1,9 @@
 import { beforeAll, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import type { Machine } from "./machine.js";
-import { QueriesSimulation } from "./simulation.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import type { Machine } from "./machine.ts";
+import { QueriesSimulation } from "./simulation.ts";
 
 /** A seed that selects `semi_sync`, in which a pair accepts writes without its standby. */
 const SEED = 1;
@@ -12,7 +12,7 @@ const SEED = 1;
  * Preloads the modules that a node imports at startup, because virtual time does not wait for them.
  */
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

@@ -1,10 +1,10 @@
-import type { JsonObject, Position } from "../../../pkg/base/index.js";
-import { type Queries, QueryError, type RowFormat } from "../../../pkg/database/session/index.js";
-import { type ErrorCode, ReplicationError } from "../../../pkg/replication/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { allRows } from "../../support/query-fixture.js";
-import type { NodeProcess } from "./machine.js";
-import type { Cluster, QueriesSimulation } from "./simulation.js";
+import type { JsonObject, Position } from "../../../pkg/base/index.ts";
+import { type Queries, QueryError, type RowFormat } from "../../../pkg/database/session/index.ts";
+import { type ErrorCode, ReplicationError } from "../../../pkg/replication/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { allRows } from "../../support/query-fixture.ts";
+import type { NodeProcess } from "./machine.ts";
+import type { Cluster, QueriesSimulation } from "./simulation.ts";
 
 const JSON_ROWS: RowFormat = { kind: "json", jsonFormat: "readable" };
 

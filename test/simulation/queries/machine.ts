@@ -1,29 +1,29 @@
 import { copyFileSync, existsSync, mkdirSync, statSync, truncateSync } from "node:fs";
 import { join } from "node:path";
-import { kindOf } from "../../../pkg/api/kind-of.js";
-import type { ObjectStore } from "../../../pkg/backup/index.js";
-import { type Config, loadConfig } from "../../../pkg/config/index.js";
-import { createService, type Service } from "../../../pkg/database/service/index.js";
-import { openQueries, type Queries } from "../../../pkg/database/session/index.js";
-import { TransactionManager } from "../../../pkg/database/txn/index.js";
-import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.js";
-import { type Logger, noMetrics } from "../../../pkg/runtime/index.js";
-import type { ProcessNetwork } from "../../../pkg/simulation/process-network.js";
+import { kindOf } from "../../../pkg/api/kind-of.ts";
+import type { ObjectStore } from "../../../pkg/backup/index.ts";
+import { type Config, loadConfig } from "../../../pkg/config/index.ts";
+import { createService, type Service } from "../../../pkg/database/service/index.ts";
+import { openQueries, type Queries } from "../../../pkg/database/session/index.ts";
+import { TransactionManager } from "../../../pkg/database/txn/index.ts";
+import { DEFAULT_LIMITS, type ReplicatorClient } from "../../../pkg/replication/index.ts";
+import { type Logger, noMetrics } from "../../../pkg/runtime/index.ts";
+import type { ProcessNetwork } from "../../../pkg/simulation/process-network.ts";
 import {
   openRegionStorage,
   openSqliteStorage,
   type SqliteStorage,
-} from "../../../pkg/storage/index.js";
+} from "../../../pkg/storage/index.ts";
 import {
   type NodeTime,
   type SeededRandom,
   SimDisk,
   type SimNetwork,
   type VirtualTime,
-} from "../../support/index.js";
-import { localLockService } from "../../support/local-locks.js";
-import { SimNode } from "../../support/sim-node.js";
-import { hasLocalLocks, type PlantedBug, withPlantedBug } from "./planted-bugs.js";
+} from "../../support/index.ts";
+import { localLockService } from "../../support/local-locks.ts";
+import { SimNode } from "../../support/sim-node.ts";
+import { hasLocalLocks, type PlantedBug, withPlantedBug } from "./planted-bugs.ts";
 
 interface MachineContext {
   readonly time: VirtualTime;

@@ -1,6 +1,6 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { Service } from "../../../pkg/database/service/index.js";
-import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/index.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import type { Service } from "../../../pkg/database/service/index.ts";
+import type { GraphNode, Operation, SqliteStorage } from "../../../pkg/storage/index.ts";
 
 /**
  * Planted bugs in the operations that queries write to the log. The checks must detect each one.

@@ -1,10 +1,10 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import { MODES } from "../../../pkg/simulation/topology.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { PLANTED_BUGS } from "./planted-bugs.js";
-import { runSeed } from "./run.js";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import { MODES } from "../../../pkg/simulation/topology.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { PLANTED_BUGS } from "./planted-bugs.ts";
+import { runSeed } from "./run.ts";
 
 /** `SIM_SEED` sets the first seed, and `SIM_COUNT` the number of runs. */
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -15,7 +15,7 @@ const COUNT = runsOf(3);
  * later ones.
  */
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

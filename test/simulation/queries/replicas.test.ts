@@ -1,13 +1,13 @@
 import { beforeAll, describe, expect, it } from "vitest";
-import { latestBookmark, parseBookmark } from "../../../pkg/database/service/index.js";
-import type { Queries } from "../../../pkg/database/session/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import type { RegionStorage } from "../../../pkg/storage/open-region-storage.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { allRows } from "../../support/query-fixture.js";
-import type { Machine } from "./machine.js";
-import { QueriesSimulation } from "./simulation.js";
+import { latestBookmark, parseBookmark } from "../../../pkg/database/service/index.ts";
+import type { Queries } from "../../../pkg/database/session/index.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import type { RegionStorage } from "../../../pkg/storage/open-region-storage.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { allRows } from "../../support/query-fixture.ts";
+import type { Machine } from "./machine.ts";
+import { QueriesSimulation } from "./simulation.ts";
 
 /** A seed that selects `semi_sync`, in which a write is acknowledged before the standby applies it. */
 const SEED = 1;
@@ -15,7 +15,7 @@ const CONVERGENCE_MS = 20_000;
 
 // Virtual time does not wait for the modules that a node imports at startup.
 beforeAll(async () => {
-  await import("../../../pkg/database/session/cypher/local-host.js");
+  await import("../../../pkg/database/session/cypher/local-host.ts");
   await preloadModes(GRAPH_KIND);
 });
 

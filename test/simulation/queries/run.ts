@@ -1,7 +1,7 @@
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import { Clients } from "./clients.js";
-import type { PlantedBug } from "./planted-bugs.js";
-import { QueriesSimulation } from "./simulation.js";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import { Clients } from "./clients.ts";
+import type { PlantedBug } from "./planted-bugs.ts";
+import { QueriesSimulation } from "./simulation.ts";
 
 const EVENTS_MAX = 2_000_000;
 

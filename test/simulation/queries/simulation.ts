@@ -1,12 +1,12 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { settleDisk } from "../support/settle-disk.js";
-import { Machine } from "./machine.js";
-import type { PlantedBug } from "./planted-bugs.js";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { settleDisk } from "../support/settle-disk.ts";
+import { Machine } from "./machine.ts";
+import type { PlantedBug } from "./planted-bugs.ts";
 
 export interface Cluster {
   readonly name: string;

@@ -1,5 +1,5 @@
-import type { RaftEffect } from "../../../pkg/replication/raft/index.js";
-import type { SimNode } from "./sim-node.js";
+import type { RaftEffect } from "../../../pkg/replication/raft/index.ts";
+import type { SimNode } from "./sim-node.ts";
 
 /**
  * Hooks for a state machine on the simulated nodes. The simulation tracks `node.applied`, and a

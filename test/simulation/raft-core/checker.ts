@@ -1,16 +1,16 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { hasQuorum } from "../../../pkg/replication/quorum/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { hasQuorum } from "../../../pkg/replication/quorum/index.ts";
 import type {
   Membership,
   RaftEffect,
   RaftMessage,
   RaftState,
-} from "../../../pkg/replication/raft/index.js";
-import type { Persist } from "../cores/log-image.js";
-import { RaftHistory } from "../cores/raft-history.js";
-import { Violation } from "../cores/violation.js";
-import type { RaftImage, SimNode } from "./sim-node.js";
+} from "../../../pkg/replication/raft/index.ts";
+import type { Persist } from "../cores/log-image.ts";
+import { RaftHistory } from "../cores/raft-history.ts";
+import { Violation } from "../cores/violation.ts";
+import type { RaftImage, SimNode } from "./sim-node.ts";
 
 interface Ticket {
   readonly kind: "write" | "read" | "change";

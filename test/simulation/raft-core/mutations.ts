@@ -1,4 +1,4 @@
-import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
+import { RULES, type Rules } from "../../../pkg/replication/raft/index.ts";
 
 /** A planted bug: the production rules with one decision replaced by a wrong one. */
 export interface Mutation {

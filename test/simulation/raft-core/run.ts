@@ -1,11 +1,11 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import { type MemberChange, RULES, type Rules } from "../../../pkg/replication/raft/index.js";
-import { CoreRun } from "../cores/core-run.js";
-import { TICK } from "../cores/sim-process.js";
-import { expandByWeight, type SharedFault } from "../cores/swarm.js";
-import type { RaftKind, SimNode } from "./sim-node.js";
-import { type Fault, type Swarm, swarmOf } from "./swarm.js";
-import { ELECTION_TICKS, World } from "./world.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import { type MemberChange, RULES, type Rules } from "../../../pkg/replication/raft/index.ts";
+import { CoreRun } from "../cores/core-run.ts";
+import { TICK } from "../cores/sim-process.ts";
+import { expandByWeight, type SharedFault } from "../cores/swarm.ts";
+import type { RaftKind, SimNode } from "./sim-node.ts";
+import { type Fault, type Swarm, swarmOf } from "./swarm.ts";
+import { ELECTION_TICKS, World } from "./world.ts";
 
 export interface Report {
   readonly seed: number;

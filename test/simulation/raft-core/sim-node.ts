@@ -1,4 +1,4 @@
-import type { NodeId, Position } from "../../../pkg/base/index.js";
+import type { NodeId, Position } from "../../../pkg/base/index.ts";
 import {
   type ConfigEntry,
   createRaftCore,
@@ -10,9 +10,9 @@ import {
   type RaftOptions,
   type RaftState,
   type Rules,
-} from "../../../pkg/replication/raft/index.js";
-import { LogImage } from "../cores/log-image.js";
-import { SimProcess } from "../cores/sim-process.js";
+} from "../../../pkg/replication/raft/index.ts";
+import { LogImage } from "../cores/log-image.ts";
+import { SimProcess } from "../cores/sim-process.ts";
 
 /** A log image with the membership at its base. */
 export class RaftImage extends LogImage {
@@ -56,17 +56,21 @@ export interface RaftKind {
 
 /** One simulated member with its disk. */
 export class SimNode extends SimProcess<RaftKind> {
+  readonly optionsOf: (disk: string, incarnation: number) => RaftOptions;
+  readonly rules: Rules;
   core: RaftCore;
   state: RaftState;
 
   constructor(
     id: NodeId,
-    readonly optionsOf: (disk: string, incarnation: number) => RaftOptions,
-    readonly rules: Rules,
+    optionsOf: (disk: string, incarnation: number) => RaftOptions,
+    rules: Rules,
     tickUnits: number,
     clock: () => number,
   ) {
     super(id, tickUnits, clock);
+    this.optionsOf = optionsOf;
+    this.rules = rules;
     this.core = this.newCore();
     this.state = this.core.initial;
   }

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import { Violation } from "../cores/violation.js";
-import type { RaftImage, SimNode } from "./sim-node.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import { Violation } from "../cores/violation.ts";
+import type { RaftImage, SimNode } from "./sim-node.ts";
 
 /**
  * RA-21: a follower that had the leader's last compacted entry on disk when the leader was elected

@@ -1,5 +1,5 @@
-import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.js";
+import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.ts";
+import { mixFaults, randomEnvironment, type WorldSwarm } from "../cores/swarm.ts";
 
 /** The parameters of one run, derived from its seed. Times are in units; a tick is 100 units. */
 export interface Swarm extends WorldSwarm {

@@ -1,38 +1,40 @@
-import type { NodeId, Position, Term } from "../../../pkg/base/index.js";
+import type { NodeId, Position, Term } from "../../../pkg/base/index.ts";
 import type {
   ConfigEntry,
   RaftEffect,
   RaftInput,
   RaftState,
   Rules,
-} from "../../../pkg/replication/raft/index.js";
-import { toAppend } from "../../../pkg/replication/raft/messages.js";
-import { seededRandom } from "../../support/index.js";
-import { CoreWorld } from "../cores/core-world.js";
-import { firstDiskOf, TICK } from "../cores/sim-process.js";
-import { Violation } from "../cores/violation.js";
-import type { Timeline } from "../support/timeline.js";
-import type { Application } from "./application.js";
-import { Checker } from "./checker.js";
-import { type RaftKind, SimNode } from "./sim-node.js";
-import { SnapshotNeed } from "./snapshot-need.js";
-import type { Swarm } from "./swarm.js";
+} from "../../../pkg/replication/raft/index.ts";
+import { toAppend } from "../../../pkg/replication/raft/messages.ts";
+import { seededRandom } from "../../support/index.ts";
+import { CoreWorld } from "../cores/core-world.ts";
+import { firstDiskOf, TICK } from "../cores/sim-process.ts";
+import { Violation } from "../cores/violation.ts";
+import type { Timeline } from "../support/timeline.ts";
+import type { Application } from "./application.ts";
+import { Checker } from "./checker.ts";
+import { type RaftKind, SimNode } from "./sim-node.ts";
+import { SnapshotNeed } from "./snapshot-need.ts";
+import type { Swarm } from "./swarm.ts";
 
 export const ELECTION_TICKS = 10;
 type Of<Kind extends RaftEffect["kind"]> = Extract<RaftEffect, { kind: Kind }>;
 
 /** A simulation of Raft cores, their disks and the network, in virtual time and from one seed. */
 export class World extends CoreWorld<RaftKind, SimNode> {
+  override readonly swarm: Swarm;
   readonly #snapshotNeed = new SnapshotNeed();
   readonly checker = new Checker();
   readonly #app: Application | undefined;
 
   constructor(
-    override readonly swarm: Swarm,
+    swarm: Swarm,
     rules: Rules,
     shared: { readonly time?: Timeline; readonly app?: Application } = {},
   ) {
     super(swarm, seededRandom(`world-${swarm.seed}`), swarm.voters + swarm.spares, shared.time);
+    this.swarm = swarm;
     this.#app = shared.app;
     const initialVoters = this.ids
       .slice(0, swarm.voters)

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { ReplicationError, type ReplicatorEvent } from "../../../pkg/replication/index.js";
-import type { Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+import { ReplicationError, type ReplicatorEvent } from "../../../pkg/replication/index.ts";
+import type { Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 /** Starts a read and tracks its completion. */
 function read(at: Machine, level: "LEADER" | "QUORUM" | "ALL", key?: string) {

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { ConfiguredNodes, type Settings } from "./configured-nodes.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { ConfiguredNodes, type Settings } from "./configured-nodes.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const peers = (ids: readonly string[]): string => ids.map((id) => `${id}:${id}:7688`).join();

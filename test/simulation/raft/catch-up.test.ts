@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { runChecks } from "../../../pkg/admin/monitoring/health-checks.js";
-import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
-import type { Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+import { runChecks } from "../../../pkg/admin/monitoring/health-checks.ts";
+import type { Health, ReplicatorClient } from "../../../pkg/replication/index.ts";
+import type { Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 const WHOLE_LOG = { trailingEntries: 10_000, compactionThresholdEntries: 10_000 };
 const ENTRIES = 200;

@@ -1,14 +1,14 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { Membership, RaftState } from "../../../pkg/replication/raft/index.js";
-import type { LogFields } from "../../../pkg/runtime/index.js";
-import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { type CallFaults, type CallHits, NO_CALL_FAULTS } from "../support/unreliable-transport.js";
-import { CoreChecker } from "./core-checker.js";
-import { Machine, type NodeProcess } from "./machine.js";
-import { Sessions } from "./sessions.js";
-import { StateChecker } from "./state-checker.js";
-import type { Swarm } from "./swarm.js";
-import { Violations } from "./violation.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { Membership, RaftState } from "../../../pkg/replication/raft/index.ts";
+import type { LogFields } from "../../../pkg/runtime/index.ts";
+import { type SeededRandom, SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { type CallFaults, type CallHits, NO_CALL_FAULTS } from "../support/unreliable-transport.ts";
+import { CoreChecker } from "./core-checker.ts";
+import { Machine, type NodeProcess } from "./machine.ts";
+import { Sessions } from "./sessions.ts";
+import { StateChecker } from "./state-checker.ts";
+import type { Swarm } from "./swarm.ts";
+import { Violations } from "./violation.ts";
 
 /** The event budget of a run. Exceeding it means that the simulation is stuck in a loop. */
 const EVENTS_MIN = 100_000;

@@ -1,23 +1,23 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
-import type { Health, ReplicatorClient } from "../../../pkg/replication/index.js";
-import { forceSingleVoter } from "../../../pkg/replication/raft/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { resolveIdentity } from "../../../pkg/data-dir/identity.ts";
+import type { Health, ReplicatorClient } from "../../../pkg/replication/index.ts";
+import { forceSingleVoter } from "../../../pkg/replication/raft/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
 import {
   createMemoryStorage,
   encodeOperations,
   type MemoryStorage,
-} from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
+} from "../../../pkg/storage/index.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.ts";
 import {
   type SeededRandom,
   type SimDisk,
   SimNetwork,
   seededRandom,
   VirtualTime,
-} from "../../support/index.js";
-import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
+} from "../../support/index.ts";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.ts";
 
 /** Settings, without the prefix `NORNICDB_CLUSTER_`. */
 export type Settings = Readonly<Record<string, string>>;

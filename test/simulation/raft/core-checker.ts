@@ -1,17 +1,17 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { hasQuorum } from "../../../pkg/replication/quorum/index.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { hasQuorum } from "../../../pkg/replication/quorum/index.ts";
 import type {
   Member,
   RaftEffect,
   RaftInput,
   RaftMessage,
   RaftState,
-} from "../../../pkg/replication/raft/index.js";
-import { type Committed, RaftHistory } from "../cores/raft-history.js";
-import { DiskImage, termIn } from "./disk-image.js";
-import type { CoreStep, Machine } from "./machine.js";
-import type { Violations } from "./violation.js";
+} from "../../../pkg/replication/raft/index.ts";
+import { type Committed, RaftHistory } from "../cores/raft-history.ts";
+import { DiskImage, termIn } from "./disk-image.ts";
+import type { CoreStep, Machine } from "./machine.ts";
+import type { Violations } from "./violation.ts";
 
 interface Chained {
   readonly entry: Entry;

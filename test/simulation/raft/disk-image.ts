@@ -1,11 +1,11 @@
-import type { LogIndex } from "../../../pkg/base/index.js";
-import type { HardState } from "../../../pkg/replication/ports/index.js";
+import type { LogIndex } from "../../../pkg/base/index.ts";
+import type { HardState } from "../../../pkg/replication/ports/index.ts";
 import type {
   LogTerms,
   RaftEffect,
   RaftInput,
   RaftState,
-} from "../../../pkg/replication/raft/index.js";
+} from "../../../pkg/replication/raft/index.ts";
 
 type Persist = Extract<RaftEffect, { kind: "persist" }>;
 type InputOf<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import type { RequestId } from "../../../pkg/base/index.js";
+import type { RequestId } from "../../../pkg/base/index.ts";
 import {
   decodeForwardResponse,
   forwardMessage,
-} from "../../../pkg/replication/forwarding/index.js";
-import { PayloadPacker } from "../../../pkg/replication/index.js";
-import type { RaftInput, RaftMessage } from "../../../pkg/replication/raft/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { addressOf, type Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+} from "../../../pkg/replication/forwarding/index.ts";
+import { PayloadPacker } from "../../../pkg/replication/index.ts";
+import type { RaftInput, RaftMessage } from "../../../pkg/replication/raft/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { addressOf, type Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 type MessageInput = Extract<RaftInput, { kind: "message" }>;
 type Received = Extract<RaftInput, { kind: "snapshot_received" }>;

@@ -1,9 +1,9 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import type { Cluster } from "./cluster.js";
-import { addressOf, type Machine } from "./machine.js";
-import { FAULTS, type Fault } from "./swarm.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import type { Cluster } from "./cluster.ts";
+import { addressOf, type Machine } from "./machine.ts";
+import { FAULTS, type Fault } from "./swarm.ts";
 
 /** Injects faults and admin commands at random times until it is stopped. */
 export class FaultInjector {

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { ReplicatorClient } from "../../../pkg/replication/index.js";
-import type { Machine } from "./machine.js";
-import { Script } from "./script.js";
+import type { ReplicatorClient } from "../../../pkg/replication/index.ts";
+import type { Machine } from "./machine.ts";
+import { Script } from "./script.ts";
 
 const MIB = 2 ** 20;
 const WHOLE_LOG = {

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { decodeHistory } from "../../../pkg/replication/history/index.js";
-import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.js";
-import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.js";
-import { DIRECTORIES } from "../accidents/layout.js";
-import { bytesOf, streamOf } from "../accidents/stores.js";
-import { ConfiguredNodes, type Settings } from "./configured-nodes.js";
+import { decodeHistory } from "../../../pkg/replication/history/index.ts";
+import { createMemoryStorage, encodeOperations } from "../../../pkg/storage/index.ts";
+import { stageReplication } from "../../../pkg/wiring/restore/stage-replication.ts";
+import { DIRECTORIES } from "../accidents/layout.ts";
+import { bytesOf, streamOf } from "../accidents/stores.ts";
+import { ConfiguredNodes, type Settings } from "./configured-nodes.ts";
 
 const JOIN = { RAFT_JOIN: "a:7688" };
 

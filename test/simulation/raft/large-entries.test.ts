@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { ReplicationError } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import type { Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+import type { ReplicationError } from "../../../pkg/replication/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import type { Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 it.each([
   { bytes: 1 << 20, outcome: "applied" },

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../support/index.js";
-import { repeated } from "../../support/lane-sampling.js";
-import type { Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+import { seededRandom } from "../../support/index.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import type { Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 const MINUTE_MS = 60_000;
 const IDLE_MINUTES = repeated(2, 10);

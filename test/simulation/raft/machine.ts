@@ -1,19 +1,19 @@
-import type { NodeId } from "../../../pkg/base/index.js";
-import type { Config } from "../../../pkg/config/index.js";
-import { resolveIdentity } from "../../../pkg/data-dir/identity.js";
-import type { ReplicatorClient } from "../../../pkg/replication/index.js";
-import type { Transport } from "../../../pkg/replication/ports/index.js";
-import type { RaftCore, RaftInput, RaftState } from "../../../pkg/replication/raft/index.js";
-import type { LogFields } from "../../../pkg/runtime/index.js";
-import type { NodeTime, SeededRandom, SimNetwork, VirtualTime } from "../../support/index.js";
-import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
-import { StateFile, type StorageObserver, SurvivingStorage } from "../support/surviving-storage.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import type { Config } from "../../../pkg/config/index.ts";
+import { resolveIdentity } from "../../../pkg/data-dir/identity.ts";
+import type { ReplicatorClient } from "../../../pkg/replication/index.ts";
+import type { Transport } from "../../../pkg/replication/ports/index.ts";
+import type { RaftCore, RaftInput, RaftState } from "../../../pkg/replication/raft/index.ts";
+import type { LogFields } from "../../../pkg/runtime/index.ts";
+import type { NodeTime, SeededRandom, SimNetwork, VirtualTime } from "../../support/index.ts";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.ts";
+import { StateFile, type StorageObserver, SurvivingStorage } from "../support/surviving-storage.ts";
 import {
   type CallFaults,
   type CallHits,
   UnreliableTransport,
-} from "../support/unreliable-transport.js";
-import type { Swarm } from "./swarm.js";
+} from "../support/unreliable-transport.ts";
+import type { Swarm } from "./swarm.ts";
 
 const PORT = 7688;
 const DIRECTORY = "/replication";

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import type { NodeId } from "../../../pkg/base/index.js";
-import { RaftPeers, type RaftPeersDeps } from "../../../pkg/replication/raft/peers.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { createTransport } from "../../../pkg/transport/index.js";
-import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { addressOf } from "./machine.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import { RaftPeers, type RaftPeersDeps } from "../../../pkg/replication/raft/peers.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { createTransport } from "../../../pkg/transport/index.ts";
+import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { addressOf } from "./machine.ts";
 
 const CALL_TIMEOUT_MS = 1_000;
 

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { ConfiguredNodes } from "./configured-nodes.js";
+import { ConfiguredNodes } from "./configured-nodes.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const SETTINGS = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "n1:n1:7688,n2:n2:7688,n3:n3:7688" };

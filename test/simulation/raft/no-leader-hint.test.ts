@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { ConfiguredNodes } from "./configured-nodes.js";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { ConfiguredNodes } from "./configured-nodes.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const PEERS = { RAFT_PEERS: THREE.map((id) => `${id}:${id}:7688`).join() };

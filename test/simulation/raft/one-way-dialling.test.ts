@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { create, startPair } from "../failover/deployments.js";
-import { ConfiguredNodes } from "./configured-nodes.js";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { create, startPair } from "../failover/deployments.ts";
+import { ConfiguredNodes } from "./configured-nodes.ts";
 
 it("RB-15 a follower is not ready while it cannot dial a leader that can dial it", async () => {
   const nodes = new ConfiguredNodes();

@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import type { MultiRegionReplicator } from "../../../pkg/replication/client/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { repeated } from "../../support/lane-sampling.js";
-import { clusterConfigOf } from "../../support/sim-node.js";
-import { ConfiguredNodes, type Settings } from "./configured-nodes.js";
+import type { MultiRegionReplicator } from "../../../pkg/replication/client/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { repeated } from "../../support/lane-sampling.ts";
+import { clusterConfigOf } from "../../support/sim-node.ts";
+import { ConfiguredNodes, type Settings } from "./configured-nodes.ts";
 
 const EU = ["eu1", "eu2", "eu3"];
 const US = ["us1", "us2", "us3"];
@@ -28,8 +28,11 @@ function settingsOf(host: string, all: readonly string[]): Settings {
 }
 
 class Regions extends ConfiguredNodes {
-  constructor(readonly hosts: readonly string[]) {
+  readonly hosts: readonly string[];
+
+  constructor(hosts: readonly string[]) {
     super();
+    this.hosts = hosts;
   }
 
   static async start(hosts: readonly string[]): Promise<Regions> {

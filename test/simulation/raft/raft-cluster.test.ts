@@ -1,7 +1,7 @@
 import { readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { type Report, runSeed } from "./run.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { type Report, runSeed } from "./run.ts";
 
 const FIRST_SEED = Number(process.env.SIM_SEED ?? 1);
 const SEEDS = runsOf(20);

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { Position } from "../../../pkg/base/index.js";
-import type { Receipt } from "../../../pkg/replication/index.js";
-import type { Machine } from "./machine.js";
-import { Script, stateOf } from "./script.js";
+import type { Position } from "../../../pkg/base/index.ts";
+import type { Receipt } from "../../../pkg/replication/index.ts";
+import type { Machine } from "./machine.ts";
+import { Script, stateOf } from "./script.ts";
 
 /** Returns a cluster whose leader has just granted its lease to its client. */
 async function withGrant() {

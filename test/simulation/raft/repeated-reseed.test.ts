@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { SnapshotReader } from "../../../pkg/replication/ports/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import { createMemoryStorage } from "../../../pkg/storage/index.js";
-import { ConfiguredNodes } from "./configured-nodes.js";
+import type { SnapshotReader } from "../../../pkg/replication/ports/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { createMemoryStorage } from "../../../pkg/storage/index.ts";
+import { ConfiguredNodes } from "./configured-nodes.ts";
 
 const THREE = ["n1", "n2", "n3"];
 const SETTINGS = { RAFT_BOOTSTRAP: "once", RAFT_PEERS: "n1:n1:7688,n2:n2:7688,n3:n3:7688" };

@@ -1,11 +1,11 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import { checkLinearizability, checkPresence } from "../../support/linearizability/index.js";
-import { Cluster } from "./cluster.js";
-import { FaultInjector } from "./fault-injector.js";
-import type { Machine } from "./machine.js";
-import { type Swarm, swarmOf } from "./swarm.js";
-import { Violation } from "./violation.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { checkLinearizability, checkPresence } from "../../support/linearizability/index.ts";
+import { Cluster } from "./cluster.ts";
+import { FaultInjector } from "./fault-injector.ts";
+import type { Machine } from "./machine.ts";
+import { type Swarm, swarmOf } from "./swarm.ts";
+import { Violation } from "./violation.ts";
 
 export interface Report {
   readonly seed: number;

@@ -1,14 +1,14 @@
-import type { NodeId, RequestId } from "../../../pkg/base/index.js";
-import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import type { RaftInput, RaftState } from "../../../pkg/replication/raft/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { NO_CALL_FAULTS } from "../support/unreliable-transport.js";
-import { CoreChecker } from "./core-checker.js";
-import { Machine } from "./machine.js";
-import { StateChecker } from "./state-checker.js";
-import { FAULTS, type Swarm, swarmOf } from "./swarm.js";
-import { Violations } from "./violation.js";
+import type { NodeId, RequestId } from "../../../pkg/base/index.ts";
+import { type Receipt, ReplicationError } from "../../../pkg/replication/index.ts";
+import type { RaftInput, RaftState } from "../../../pkg/replication/raft/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { NO_CALL_FAULTS } from "../support/unreliable-transport.ts";
+import { CoreChecker } from "./core-checker.ts";
+import { Machine } from "./machine.ts";
+import { StateChecker } from "./state-checker.ts";
+import { FAULTS, type Swarm, swarmOf } from "./swarm.ts";
+import { Violations } from "./violation.ts";
 
 const DELAY_MS_MAX = 2;
 const EVENTS_MAX = 500_000;

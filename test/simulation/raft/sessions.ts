@@ -1,13 +1,13 @@
-import { NO_POSITION, type Position, type RequestId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import type { SeededRandom, VirtualTime } from "../../support/index.js";
-import { HistoryRecorder } from "../../support/linearizability/index.js";
-import type { NodeProcess } from "./machine.js";
-import type { StateChecker } from "./state-checker.js";
-import type { Swarm } from "./swarm.js";
-import type { Violations } from "./violation.js";
+import { NO_POSITION, type Position, type RequestId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { encodeOperations, type Operation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom, VirtualTime } from "../../support/index.ts";
+import { HistoryRecorder } from "../../support/linearizability/index.ts";
+import type { NodeProcess } from "./machine.ts";
+import type { StateChecker } from "./state-checker.ts";
+import type { Swarm } from "./swarm.ts";
+import type { Violations } from "./violation.ts";
 
 export interface SessionDeps {
   readonly time: VirtualTime;

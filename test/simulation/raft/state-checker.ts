@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
-import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
-import type { StorageObserver } from "../support/surviving-storage.js";
-import type { CoreChecker } from "./core-checker.js";
-import { isSame } from "./core-checker.js";
-import type { Violations } from "./violation.js";
+import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.ts";
+import type { StorageObserver } from "../support/surviving-storage.ts";
+import type { CoreChecker } from "./core-checker.ts";
+import { isSame } from "./core-checker.ts";
+import type { Violations } from "./violation.ts";
 
 /** Checks State Machine Safety: all nodes apply the same entries with the same results. */
 export class StateChecker {

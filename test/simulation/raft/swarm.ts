@@ -1,5 +1,5 @@
-import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import type { CallFaults } from "../support/unreliable-transport.js";
+import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.ts";
+import type { CallFaults } from "../support/unreliable-transport.ts";
 
 export const FAULTS = [
   "power_cut",

@@ -1,12 +1,12 @@
 import { Readable } from "node:stream";
 import { expect, test } from "vitest";
-import { keepSoleLoser } from "../../../pkg/replication/client/conflict-lookup.js";
-import { ConflictReporter } from "../../../pkg/replication/multi-region/conflict-reporter.js";
-import type { ConflictEvent } from "../../../pkg/replication/ports/conflict-events.js";
-import type { RegionInfo } from "../../../pkg/replication/ports/index.js";
-import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
-import { AP, EU, type LabNode, put, US } from "../support/regions-lab.js";
-import { Deployment } from "./deployment.js";
+import { keepSoleLoser } from "../../../pkg/replication/client/conflict-lookup.ts";
+import { ConflictReporter } from "../../../pkg/replication/multi-region/conflict-reporter.ts";
+import type { ConflictEvent } from "../../../pkg/replication/ports/conflict-events.ts";
+import type { RegionInfo } from "../../../pkg/replication/ports/index.ts";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.ts";
+import { AP, EU, type LabNode, put, US } from "../support/regions-lab.ts";
+import { Deployment } from "./deployment.ts";
 
 function listen({ client }: LabNode): readonly ConflictEvent[] {
   const events: ConflictEvent[] = [];

@@ -1,12 +1,12 @@
 import Database from "better-sqlite3";
 import { expect } from "vitest";
-import type { RegionId } from "../../../pkg/base/index.js";
-import type { RegionsVerification } from "../../../pkg/replication/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { randomOperations } from "../regions/random-operations.js";
-import { type LabNode, type NodeSettings, put, RegionsLab } from "../support/regions-lab.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import type { RegionsVerification } from "../../../pkg/replication/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { randomOperations } from "../regions/random-operations.ts";
+import { type LabNode, type NodeSettings, put, RegionsLab } from "../support/regions-lab.ts";
 
 /** Simulated time within which every expected state must be reached. */
 const PATIENCE_MS = 20_000;

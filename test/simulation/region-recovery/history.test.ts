@@ -1,17 +1,17 @@
 import { afterEach, expect, test, vi } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
 import {
   REGION_HISTORY_RULES,
   type RegionHistoryRules,
-} from "../../../pkg/replication/multi-region/history/rules.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
-import { openRegionStorage } from "../../../pkg/storage/index.js";
-import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
-import { seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { createUser } from "../../support/user-operations.js";
-import { AP, EU, type LabNode, put, US } from "../support/regions-lab.js";
-import { Deployment, idsOf, mixedOperations, verifyRegions, writeNodes } from "./deployment.js";
+} from "../../../pkg/replication/multi-region/history/rules.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
+import { openRegionStorage } from "../../../pkg/storage/index.ts";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.ts";
+import { seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { createUser } from "../../support/user-operations.ts";
+import { AP, EU, type LabNode, put, US } from "../support/regions-lab.ts";
+import { Deployment, idsOf, mixedOperations, verifyRegions, writeNodes } from "./deployment.ts";
 
 afterEach(() => void vi.restoreAllMocks());
 

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import { LEVEL_FLOOR } from "../../../pkg/replication/ports/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
-import { AP, EU, type LabNode, US } from "../support/regions-lab.js";
-import { Deployment, writeNodes } from "./deployment.js";
+import { LEVEL_FLOOR } from "../../../pkg/replication/ports/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/index.ts";
+import { AP, EU, type LabNode, US } from "../support/regions-lab.ts";
+import { Deployment, writeNodes } from "./deployment.ts";
 
 const CURRENT = { newestLevel: LEVEL_NEWEST };
 const levelOf = async ({ storage }: LabNode) => (await storage?.format())?.level;

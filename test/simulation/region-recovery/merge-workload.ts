@@ -1,6 +1,6 @@
-import type { Operation, UserOperation } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { createUser } from "../../support/user-operations.js";
+import type { Operation, UserOperation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { createUser } from "../../support/user-operations.ts";
 
 /** Definitions, and nodes that violate them when they come from another region. */
 export function schemaOperations(random: SeededRandom): readonly Operation[] {

@@ -1,15 +1,15 @@
 import { expect, onTestFinished, test } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { DEFAULT_LIMITS } from "../../../pkg/replication/index.js";
-import { REGION_STREAM_LIMITS } from "../../../pkg/replication/multi-region/limits.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
-import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
-import { type Operation, openRegionStorage } from "../../../pkg/storage/index.js";
-import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
-import { seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { STRATEGIES } from "../regions-serial/program.js";
-import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { DEFAULT_LIMITS } from "../../../pkg/replication/index.ts";
+import { REGION_STREAM_LIMITS } from "../../../pkg/replication/multi-region/limits.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.ts";
+import { type Operation, openRegionStorage } from "../../../pkg/storage/index.ts";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.ts";
+import { seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { STRATEGIES } from "../regions-serial/program.ts";
+import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.ts";
 import {
   contentOf,
   Deployment,
@@ -18,8 +18,8 @@ import {
   verifyRegions,
   withStore,
   writeNodes,
-} from "./deployment.js";
-import { schemaOperations, userOperations } from "./merge-workload.js";
+} from "./deployment.ts";
+import { schemaOperations, userOperations } from "./merge-workload.ts";
 
 const NEWEST = { newestLevel: LEVEL_NEWEST };
 const INCREMENT: Operation = { op: "increment_node", id: "total", property: "n", by: 1 };

@@ -1,27 +1,27 @@
 import { expect, onTestFinished, test } from "vitest";
-import type { RegionId } from "../../../pkg/base/index.js";
-import { deltaPages, readDelta } from "../../../pkg/replication/multi-region/history/delta.js";
-import type { RegionAccess } from "../../../pkg/replication/multi-region/region-access.js";
-import type { DeltaQuery } from "../../../pkg/replication/multi-region/wire/history-wire.js";
-import type { CopiedState, RegionQuery } from "../../../pkg/replication/ports/index.js";
-import { openSession } from "../../../pkg/storage/crdt/apply/open-session.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import { deltaPages, readDelta } from "../../../pkg/replication/multi-region/history/delta.ts";
+import type { RegionAccess } from "../../../pkg/replication/multi-region/region-access.ts";
+import type { DeltaQuery } from "../../../pkg/replication/multi-region/wire/history-wire.ts";
+import type { CopiedState, RegionQuery } from "../../../pkg/replication/ports/index.ts";
+import { openSession } from "../../../pkg/storage/crdt/apply/open-session.ts";
 import {
   CONFLICT_MARKS,
   openConflictsOf,
-} from "../../../pkg/storage/crdt/conflicts/open-conflicts.js";
-import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.js";
-import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.js";
-import { includes } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import { SqliteRegionStore } from "../../../pkg/storage/crdt/store/sqlite-regions.js";
-import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
-import { storedUser } from "../../../pkg/storage/users/user-rules.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { randomOperations } from "../regions/random-operations.js";
-import { STRATEGIES } from "../regions-serial/program.js";
-import { openRegions, Region } from "../regions-serial/region.js";
-import { SETUP, THEMES } from "../regions-serial/statements.js";
-import { schemaOperations, userOperations } from "./merge-workload.js";
+} from "../../../pkg/storage/crdt/conflicts/open-conflicts.ts";
+import { REGION_LIMITS } from "../../../pkg/storage/crdt/limits.ts";
+import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { includes } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import { SqliteRegionStore } from "../../../pkg/storage/crdt/store/sqlite-regions.ts";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.ts";
+import { storedUser } from "../../../pkg/storage/users/user-rules.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { randomOperations } from "../regions/random-operations.ts";
+import { STRATEGIES } from "../regions-serial/program.ts";
+import { openRegions, Region } from "../regions-serial/region.ts";
+import { SETUP, THEMES } from "../regions-serial/statements.ts";
+import { schemaOperations, userOperations } from "./merge-workload.ts";
 
 const STEPS = 60;
 const OBSERVER = "observer" as RegionId;

@@ -1,8 +1,8 @@
 import { expect, test } from "vitest";
-import type { RegionId } from "../../../pkg/base/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/index.js";
-import { AP, EU, type LabNode, type NodeSettings, US } from "../support/regions-lab.js";
-import { Deployment, idsOf, writeNodes } from "./deployment.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/index.ts";
+import { AP, EU, type LabNode, type NodeSettings, US } from "../support/regions-lab.ts";
+import { Deployment, idsOf, writeNodes } from "./deployment.ts";
 
 const CURRENT = { newestLevel: LEVEL_NEWEST };
 

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import { keyspaceTable } from "../../../pkg/storage/sqlite/tables/table-rows.js";
-import { USER_KEYSPACE } from "../../../pkg/storage/users/user.js";
-import { encodeUserCommand } from "../../../pkg/storage/users/user-command.js";
-import { seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { createUser } from "../../support/user-operations.js";
-import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.js";
-import { contentOf, Deployment, mixedOperations, verifyRegions, withStore } from "./deployment.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import { keyspaceTable } from "../../../pkg/storage/sqlite/tables/table-rows.ts";
+import { USER_KEYSPACE } from "../../../pkg/storage/users/user.ts";
+import { encodeUserCommand } from "../../../pkg/storage/users/user-command.ts";
+import { seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { createUser } from "../../support/user-operations.ts";
+import { AP, EU, type LabNode, type NodeSettings, put, US } from "../support/regions-lab.ts";
+import { contentOf, Deployment, mixedOperations, verifyRegions, withStore } from "./deployment.ts";
 
 async function loaded(settings: NodeSettings = {}, nodesEach = 1): Promise<Deployment> {
   const lab = await Deployment.open([EU, US], settings, nodesEach);

@@ -1,9 +1,9 @@
 import {
   STREAM_RULES,
   type StreamRules,
-} from "../../../pkg/replication/multi-region/core/index.js";
-import { RULES, type Rules } from "../../../pkg/replication/raft/index.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
+} from "../../../pkg/replication/multi-region/core/index.ts";
+import { RULES, type Rules } from "../../../pkg/replication/raft/index.ts";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
 
 /**
  * The decisions in the glue between the region core, Raft and the clients, so that tests can mutate

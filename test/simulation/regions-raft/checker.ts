@@ -1,16 +1,16 @@
-import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import type { Image } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
-import type { Change, EntityChange } from "../../../pkg/storage/crdt/merge/change.js";
-import { compareHlc } from "../../../pkg/storage/crdt/merge/hlc.js";
-import { LARGEST } from "../regions/command-simulation.js";
-import { pureOutcome } from "../regions/pure-outcome.js";
-import { COUNTER } from "./clients.js";
-import type { RegionCluster } from "./region-cluster.js";
-import type { RegionNode } from "./region-node.js";
-import type { RegionSwarm } from "./swarm.js";
+import type { JsonValue, RegionId } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import type { Image } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
+import type { Change, EntityChange } from "../../../pkg/storage/crdt/merge/change.ts";
+import { compareHlc } from "../../../pkg/storage/crdt/merge/hlc.ts";
+import { LARGEST } from "../regions/command-simulation.ts";
+import { pureOutcome } from "../regions/pure-outcome.ts";
+import { COUNTER } from "./clients.ts";
+import type { RegionCluster } from "./region-cluster.ts";
+import type { RegionNode } from "./region-node.ts";
+import type { RegionSwarm } from "./swarm.ts";
 
 interface EntityEvent {
   readonly change: Change;

@@ -1,13 +1,13 @@
-import type { JsonValue, RegionId } from "../../../pkg/base/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { Violation } from "../cores/violation.js";
-import type { BindingRules } from "./binding.js";
-import { type Command, type RegionCluster, START_MS } from "./region-cluster.js";
-import type { RegionLink } from "./region-link.js";
-import type { RegionNode } from "./region-node.js";
-import type { RegionSwarm } from "./swarm.js";
+import type { JsonValue, RegionId } from "../../../pkg/base/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { encodeOperations, type Operation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { Violation } from "../cores/violation.ts";
+import type { BindingRules } from "./binding.ts";
+import { type Command, type RegionCluster, START_MS } from "./region-cluster.ts";
+import type { RegionLink } from "./region-link.ts";
+import type { RegionNode } from "./region-node.ts";
+import type { RegionSwarm } from "./swarm.ts";
 
 export const COUNTER = "counter";
 const NODE_IDS = ["a", "b"];
@@ -32,6 +32,9 @@ interface ClientRequest {
 
 /** The workload of clients and operators in all regions, and the responses that they received. */
 export class Clients {
+  private readonly swarm: RegionSwarm;
+  private readonly link: RegionLink;
+  private readonly binding: BindingRules;
   /** Per region, the highest sequence number acknowledged as replicated to another region. */
   readonly reached = new Map<RegionId, number>();
   readonly counted = { acknowledged: 0, asked: 0 };
@@ -40,12 +43,10 @@ export class Clients {
   readonly #random: SeededRandom;
   #lastId = 0;
 
-  constructor(
-    private readonly swarm: RegionSwarm,
-    private readonly link: RegionLink,
-    random: SeededRandom,
-    private readonly binding: BindingRules,
-  ) {
+  constructor(swarm: RegionSwarm, link: RegionLink, random: SeededRandom, binding: BindingRules) {
+    this.swarm = swarm;
+    this.link = link;
+    this.binding = binding;
     this.#random = random;
   }
 

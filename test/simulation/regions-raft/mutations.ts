@@ -1,5 +1,5 @@
-import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
-import { type BindingRules, SIM_RULES, type SimRules } from "./binding.js";
+import { join } from "../../../pkg/replication/multi-region/core/vectors.ts";
+import { type BindingRules, SIM_RULES, type SimRules } from "./binding.ts";
 
 /** An injected bug: the production rules with one decision, or two related ones, changed. */
 export interface Mutation {

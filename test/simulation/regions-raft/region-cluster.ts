@@ -1,20 +1,20 @@
-import type { NodeId, RegionId } from "../../../pkg/base/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { RaftEffect } from "../../../pkg/replication/raft/index.js";
-import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { Violation } from "../cores/violation.js";
-import type { Application } from "../raft-core/application.js";
-import type { SimNode } from "../raft-core/sim-node.js";
-import type { Swarm } from "../raft-core/swarm.js";
-import { World } from "../raft-core/world.js";
-import { LARGEST } from "../regions/command-simulation.js";
-import { MemoryRegion } from "../regions/memory-region.js";
-import type { Timeline } from "../support/timeline.js";
-import type { SimRules } from "./binding.js";
-import type { RegionLink } from "./region-link.js";
-import { RegionNode } from "./region-node.js";
+import type { NodeId, RegionId } from "../../../pkg/base/index.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import type { RaftEffect } from "../../../pkg/replication/raft/index.ts";
+import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { Violation } from "../cores/violation.ts";
+import type { Application } from "../raft-core/application.ts";
+import type { SimNode } from "../raft-core/sim-node.ts";
+import type { Swarm } from "../raft-core/swarm.ts";
+import { World } from "../raft-core/world.ts";
+import { LARGEST } from "../regions/command-simulation.ts";
+import { MemoryRegion } from "../regions/memory-region.ts";
+import type { Timeline } from "../support/timeline.ts";
+import type { SimRules } from "./binding.ts";
+import type { RegionLink } from "./region-link.ts";
+import { RegionNode } from "./region-node.ts";
 
 export const START_MS = 1_700_000_000_000;
 /** Interval, in entries, at which states are compared and checkpointed for restarts. */

@@ -1,26 +1,30 @@
-import type { RegionId } from "../../../pkg/base/index.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
 import type {
   ChangesMessage,
   ChangesResponse,
   RegionInput,
-} from "../../../pkg/replication/multi-region/core/index.js";
+} from "../../../pkg/replication/multi-region/core/index.ts";
 import {
   readChangesFrame,
   readResponseFrame,
   toChangesFrame,
   toResponseFrame,
-} from "../../../pkg/replication/multi-region/wire/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import type { Timeline } from "../support/timeline.js";
-import type { BindingRules } from "./binding.js";
-import type { RegionCluster } from "./region-cluster.js";
-import type { RegionNode } from "./region-node.js";
-import type { RegionSwarm } from "./swarm.js";
+} from "../../../pkg/replication/multi-region/wire/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import type { Timeline } from "../support/timeline.ts";
+import type { BindingRules } from "./binding.ts";
+import type { RegionCluster } from "./region-cluster.ts";
+import type { RegionNode } from "./region-node.ts";
+import type { RegionSwarm } from "./swarm.ts";
 
 const CALL_MS = 2_500;
 
 /** The network between regions. Calls are delayed, lost, duplicated or partitioned for minutes. */
 export class RegionLink {
+  readonly swarm: RegionSwarm;
+  readonly random: SeededRandom;
+  readonly time: Timeline;
+  readonly binding: BindingRules;
   readonly counts = new Map<string, number>();
   readonly clusters: RegionCluster[] = [];
   /** The end time of each partition, by `from>to`. */
@@ -29,12 +33,12 @@ export class RegionLink {
   /** The last local sequence number that any leader sent, by `from>to`. */
   readonly #sent = new Map<string, number>();
 
-  constructor(
-    readonly swarm: RegionSwarm,
-    readonly random: SeededRandom,
-    readonly time: Timeline,
-    readonly binding: BindingRules,
-  ) {}
+  constructor(swarm: RegionSwarm, random: SeededRandom, time: Timeline, binding: BindingRules) {
+    this.swarm = swarm;
+    this.random = random;
+    this.time = time;
+    this.binding = binding;
+  }
 
   count(what: string): void {
     this.counts.set(what, (this.counts.get(what) ?? 0) + 1);

@@ -1,5 +1,5 @@
-import type { RegionId, RequestId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
+import type { RegionId, RequestId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
 import {
   type ChangesResponse,
   createRegionCore,
@@ -8,17 +8,17 @@ import {
   type RegionEffect,
   type RegionInput,
   type RegionState,
-} from "../../../pkg/replication/multi-region/core/index.js";
-import { toProposed } from "../../../pkg/replication/multi-region/to-proposed.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import type { SimNode } from "../raft-core/sim-node.js";
-import type { MemoryRegion } from "../regions/memory-region.js";
-import type { SimRules } from "./binding.js";
-import type { RegionCluster } from "./region-cluster.js";
+} from "../../../pkg/replication/multi-region/core/index.ts";
+import { toProposed } from "../../../pkg/replication/multi-region/to-proposed.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import type { VersionVector } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import { encodeOperations, type Operation } from "../../../pkg/storage/index.ts";
+import type { SimNode } from "../raft-core/sim-node.ts";
+import type { MemoryRegion } from "../regions/memory-region.ts";
+import type { SimRules } from "./binding.ts";
+import type { RegionCluster } from "./region-cluster.ts";
 
 type Of<Kind extends RegionEffect["kind"]> = Extract<RegionEffect, { readonly kind: Kind }>;
 
@@ -26,6 +26,9 @@ const SETTLE_TICKS = 10;
 
 /** One process of a region: its state machine, and the region's core as the mode runs it. */
 export class RegionNode {
+  readonly node: SimNode;
+  readonly cluster: RegionCluster;
+  readonly rules: SimRules;
   machine: MemoryRegion;
   state: RegionState;
   /** The index of the target node in each other region. */
@@ -45,12 +48,10 @@ export class RegionNode {
   #settleAt = 0;
   #last = 0;
 
-  constructor(
-    readonly node: SimNode,
-    readonly cluster: RegionCluster,
-    readonly rules: SimRules,
-    machine: MemoryRegion,
-  ) {
+  constructor(node: SimNode, cluster: RegionCluster, rules: SimRules, machine: MemoryRegion) {
+    this.node = node;
+    this.cluster = cluster;
+    this.rules = rules;
     this.machine = machine;
     this.#core = createRegionCore({ ...cluster.link.swarm.core, self: cluster.id }, rules.stream);
     this.state = this.#core.initial;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { partsOf, runsOf } from "../../support/lane-sampling.js";
-import { findMutation } from "./find-mutations.js";
-import { MUTATIONS } from "./mutations.js";
-import { runSeed } from "./run.js";
+import { partsOf, runsOf } from "../../support/lane-sampling.ts";
+import { findMutation } from "./find-mutations.ts";
+import { MUTATIONS } from "./mutations.ts";
+import { runSeed } from "./run.ts";
 
 /** `SIM_SEED` sets the first seed and `SIM_COUNT` the number of seeds. The full run uses 2000. */
 const first = Number(process.env.SIM_SEED ?? 1);

@@ -1,16 +1,16 @@
-import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { TICK } from "../cores/sim-process.js";
-import { expandByWeight } from "../cores/swarm.js";
-import { Violation } from "../cores/violation.js";
-import { Timeline } from "../support/timeline.js";
-import { SIM_RULES, type SimRules } from "./binding.js";
-import { findProblems } from "./checker.js";
-import { Clients, COUNTER } from "./clients.js";
-import { RegionCluster } from "./region-cluster.js";
-import { RegionLink } from "./region-link.js";
-import { type Fault, type RegionSwarm, raftSwarmOf, swarmOf } from "./swarm.js";
+import { parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { TICK } from "../cores/sim-process.ts";
+import { expandByWeight } from "../cores/swarm.ts";
+import { Violation } from "../cores/violation.ts";
+import { Timeline } from "../support/timeline.ts";
+import { SIM_RULES, type SimRules } from "./binding.ts";
+import { findProblems } from "./checker.ts";
+import { Clients, COUNTER } from "./clients.ts";
+import { RegionCluster } from "./region-cluster.ts";
+import { RegionLink } from "./region-link.ts";
+import { type Fault, type RegionSwarm, raftSwarmOf, swarmOf } from "./swarm.ts";
 
 export interface Report {
   readonly seed: number;
@@ -35,6 +35,7 @@ export function runSeed(seed: number, rules: SimRules = SIM_RULES): Report {
 }
 
 class Run {
+  private readonly swarm: RegionSwarm;
   readonly #time = new Timeline();
   readonly #random: SeededRandom;
   readonly #link: RegionLink;
@@ -43,10 +44,8 @@ class Run {
   readonly #weights: readonly Fault[];
   #isCalm = false;
 
-  constructor(
-    private readonly swarm: RegionSwarm,
-    rules: SimRules,
-  ) {
+  constructor(swarm: RegionSwarm, rules: SimRules) {
+    this.swarm = swarm;
     this.#random = seededRandom(`run-${swarm.seed}`);
     this.#link = new RegionLink(swarm, this.#random.fork("link"), this.#time, rules.binding);
     const ids = NAMES.slice(0, swarm.regions).map((name) => parseRegionId(name) as RegionId);

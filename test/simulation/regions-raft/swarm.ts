@@ -1,8 +1,8 @@
-import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/index.js";
-import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.js";
-import { mixFaults } from "../cores/swarm.js";
-import type { Swarm } from "../raft-core/swarm.js";
+import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/index.ts";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import { type Ratio, type SeededRandom, seededRandom } from "../../support/index.ts";
+import { mixFaults } from "../cores/swarm.ts";
+import type { Swarm } from "../raft-core/swarm.ts";
 
 const WEIGHT = {
   crash: 5,

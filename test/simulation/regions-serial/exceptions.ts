@@ -1,7 +1,7 @@
 /** The facts that may differ from a serial order: those in conflict, and the documented exceptions. */
 
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import type { Footprint, Statement } from "./statements.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import type { Footprint, Statement } from "./statements.ts";
 
 /** A statement that wrote something in its region. */
 export interface Executed {

@@ -1,5 +1,5 @@
-import { normalizeNumbers } from "../../../pkg/storage/values/index.js";
-import type { Replica } from "./replica.js";
+import { normalizeNumbers } from "../../../pkg/storage/values/index.ts";
+import type { Replica } from "./replica.ts";
 
 /**
  * A graph without its generated ids. A key is `SUBJECT FIELD`, where the field is a property, a

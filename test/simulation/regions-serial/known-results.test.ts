@@ -1,12 +1,12 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import { validateOperations } from "../../../pkg/storage/graph/validate.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import { converged } from "./oracle.js";
-import { STRATEGIES } from "./program.js";
-import { exchange, openRegions, type Region } from "./region.js";
-import { SETUP } from "./statements.js";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import { validateOperations } from "../../../pkg/storage/graph/validate.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import { converged } from "./oracle.ts";
+import { STRATEGIES } from "./program.ts";
+import { exchange, openRegions, type Region } from "./region.ts";
+import { SETUP } from "./statements.ts";
 
 const A = "MATCH (a) WHERE elementId(a) = 'a'";
 const AB = `${A} MATCH (b) WHERE elementId(b) = 'b'`;

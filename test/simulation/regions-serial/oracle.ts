@@ -1,6 +1,6 @@
 import { isDeepStrictEqual } from "node:util";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.ts";
 import {
   EXCEPTIONS,
   type Exception,
@@ -12,13 +12,13 @@ import {
   placesOfException,
   withAttached,
   withDerived,
-} from "./exceptions.js";
-import { differences, type Facts, factsOf } from "./facts.js";
-import { describeProgram, generateProgram, type Program } from "./program.js";
-import { exchange, openRegions, type Region } from "./region.js";
-import { type PlantedBug, Replica } from "./replica.js";
-import { runProgram } from "./run-program.js";
-import { SETUP } from "./statements.js";
+} from "./exceptions.ts";
+import { differences, type Facts, factsOf } from "./facts.ts";
+import { describeProgram, generateProgram, type Program } from "./program.ts";
+import { exchange, openRegions, type Region } from "./region.ts";
+import { type PlantedBug, Replica } from "./replica.ts";
+import { runProgram } from "./run-program.ts";
+import { SETUP } from "./statements.ts";
 
 /** `listed`: equal to a serial order apart from what the listed conflicts account for. */
 export type Verdict = "serial" | "listed" | Exception;

@@ -1,5 +1,5 @@
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { commuting, type Statement, THEMES } from "./statements.js";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { commuting, type Statement, THEMES } from "./statements.ts";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual"] as const;
 

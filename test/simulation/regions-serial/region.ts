@@ -1,15 +1,15 @@
-import { invariant, type JsonValue, type RegionId } from "../../../pkg/base/index.js";
-import { openSession } from "../../../pkg/storage/crdt/apply/open-session.js";
-import type { RegionalRules } from "../../../pkg/storage/crdt/apply/regional-rules.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import type { Region as RegionRecord } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.js";
-import { includes } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import { regionModel } from "../../../pkg/storage/crdt/store/region-model.js";
-import { SqliteRegionStore } from "../../../pkg/storage/crdt/store/sqlite-regions.js";
-import { Replica } from "./replica.js";
+import { invariant, type JsonValue, type RegionId } from "../../../pkg/base/index.ts";
+import { openSession } from "../../../pkg/storage/crdt/apply/open-session.ts";
+import type { RegionalRules } from "../../../pkg/storage/crdt/apply/regional-rules.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import type { Region as RegionRecord } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { includes } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import { regionModel } from "../../../pkg/storage/crdt/store/region-model.ts";
+import { SqliteRegionStore } from "../../../pkg/storage/crdt/store/sqlite-regions.ts";
+import { Replica } from "./replica.ts";
 
 const OPTIONS = { rules: REGION_RULES, resolver: undefined };
 const NAMES = ["eu", "us", "ap"] as RegionId[];

@@ -1,29 +1,29 @@
 import Database from "better-sqlite3";
-import { byteBudget, type JsonObject } from "../../../pkg/base/index.js";
+import { byteBudget, type JsonObject } from "../../../pkg/base/index.ts";
 import {
   CypherEngine,
   CypherError,
   type QueryContext,
   WriteSet,
-} from "../../../pkg/database/cypher/index.js";
-import { derivedIds } from "../../../pkg/database/session/cypher/entity-ids.js";
-import type { WriteMode } from "../../../pkg/database/session/cypher/protocol.js";
-import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
-import { isFeatureEnabled } from "../../../pkg/storage/apply/format-level.js";
+} from "../../../pkg/database/cypher/index.ts";
+import { derivedIds } from "../../../pkg/database/session/cypher/entity-ids.ts";
+import type { WriteMode } from "../../../pkg/database/session/cypher/protocol.ts";
+import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.ts";
+import { isFeatureEnabled } from "../../../pkg/storage/apply/format-level.ts";
 import {
   type Prepared,
   type StateRules,
   toPosition,
-} from "../../../pkg/storage/apply/state-engine.js";
-import { ReadCache } from "../../../pkg/storage/cache/read-cache.js";
-import { encodeValidated } from "../../../pkg/storage/graph/commands.js";
-import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
-import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
-import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
-import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
-import type { SqliteModel } from "../../../pkg/storage/sqlite/model.js";
-import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.js";
-import { fromStoredMap } from "../../../pkg/storage/values/index.js";
+} from "../../../pkg/storage/apply/state-engine.ts";
+import { ReadCache } from "../../../pkg/storage/cache/read-cache.ts";
+import { encodeValidated } from "../../../pkg/storage/graph/commands.ts";
+import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.ts";
+import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.ts";
+import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.ts";
+import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.ts";
+import type { SqliteModel } from "../../../pkg/storage/sqlite/model.ts";
+import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.ts";
+import { fromStoredMap } from "../../../pkg/storage/values/index.ts";
 
 /** A Cypher statement, or the operations that an HTTP request or a library call logs. */
 export type Request =

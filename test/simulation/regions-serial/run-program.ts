@@ -1,11 +1,11 @@
-import { covers, type Dot } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import type { Executed, History } from "./exceptions.js";
-import { subjectOf } from "./facts.js";
-import type { Program } from "./program.js";
-import { exchange, type Region } from "./region.js";
-import type { PlantedBug } from "./replica.js";
-import { SETUP, type Statement } from "./statements.js";
+import { covers, type Dot } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import type { Executed, History } from "./exceptions.ts";
+import { subjectOf } from "./facts.ts";
+import type { Program } from "./program.ts";
+import { exchange, type Region } from "./region.ts";
+import type { PlantedBug } from "./replica.ts";
+import { SETUP, type Statement } from "./statements.ts";
 
 const START_MS = 2_000_000;
 

@@ -1,8 +1,8 @@
 import { afterAll, expect, it } from "vitest";
-import type { Operation, WriteIntent } from "../../../pkg/storage/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { SerialOracle, Violation } from "./oracle.js";
-import type { PlantedBug } from "./replica.js";
+import type { Operation, WriteIntent } from "../../../pkg/storage/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { SerialOracle, Violation } from "./oracle.ts";
+import type { PlantedBug } from "./replica.ts";
 
 const RUNS = runsOf(600);
 const FROM = Number(process.env.SIM_SEED ?? 0);

@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../../pkg/base/index.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import type { Request } from "./replica.js";
+import type { JsonObject, JsonValue } from "../../../pkg/base/index.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import type { Request } from "./replica.ts";
 
 /** What a statement may touch. Each item is a fact (`a x`) or a whole subject (`a`); see `Facts`. */
 export interface Footprint {

@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import { compareHlc } from "../../../pkg/storage/crdt/merge/hlc.js";
-import type { RegionState } from "../../../pkg/storage/crdt/merge/region-state.js";
-import { type CrdtSimulation, DRIFT_MS_MAX, KEYS, outcomeOf } from "./crdt-simulation.js";
-import { type Expected, Oracle } from "./oracle.js";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import { compareHlc } from "../../../pkg/storage/crdt/merge/hlc.ts";
+import type { RegionState } from "../../../pkg/storage/crdt/merge/region-state.ts";
+import { type CrdtSimulation, DRIFT_MS_MAX, KEYS, outcomeOf } from "./crdt-simulation.ts";
+import { type Expected, Oracle } from "./oracle.ts";
 
 /** Checks convergence and correctness after all changes are delivered. Returns the violations. */
 export function findProblems(simulation: CrdtSimulation): readonly string[] {

@@ -1,27 +1,27 @@
-import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import type { Resolver } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { includes } from "../../../pkg/storage/crdt/merge/version-vector.js";
-import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
-import { Entries } from "../../contract/index.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { endedUnnamed, unlistedPairs } from "./manual-invariant.js";
-import { MemoryRegion } from "./memory-region.js";
-import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
-import { NODE_IDS, randomOperations } from "./random-operations.js";
+import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { StrategyName } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import type { Resolver } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { includes } from "../../../pkg/storage/crdt/merge/version-vector.ts";
+import { encodeOperations, type Operation } from "../../../pkg/storage/index.ts";
+import { Entries } from "../../contract/index.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { endedUnnamed, unlistedPairs } from "./manual-invariant.ts";
+import { MemoryRegion } from "./memory-region.ts";
+import { pureOutcome, type RegionOutcome } from "./pure-outcome.ts";
+import { NODE_IDS, randomOperations } from "./random-operations.ts";
 import {
   expectedViolations,
   isViolation,
   MORE_NODE_IDS,
   randomSchemaOperations,
   violationProblems,
-} from "./schema-model.js";
+} from "./schema-model.ts";
 
 export interface CommandOptions {
   readonly seed: string;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { type CommandOptions, CommandSimulation, LARGEST } from "./command-simulation.js";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { type CommandOptions, CommandSimulation, LARGEST } from "./command-simulation.ts";
 
 /** Histories per strategy. The full run uses 10000. */
 const RUNS = runsOf(60);

@@ -1,10 +1,10 @@
 import { describe, expect, it } from "vitest";
-import type { JsonValue } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
-import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { findProblems, unlisted } from "./checker.js";
-import { CrdtSimulation, type CrdtSimulationOptions } from "./crdt-simulation.js";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import type { Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { findProblems, unlisted } from "./checker.ts";
+import { CrdtSimulation, type CrdtSimulationOptions } from "./crdt-simulation.ts";
 
 /** Histories per strategy, half with two regions and half with three. The full run uses 10000. */
 const RUNS = Number(process.env.SIM_COUNT ?? 80);

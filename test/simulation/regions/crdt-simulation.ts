@@ -1,18 +1,18 @@
-import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import { encodeChange, parseChange } from "../../../pkg/storage/crdt/codec/change-codec.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import type { Image, Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
+import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import { encodeChange, parseChange } from "../../../pkg/storage/crdt/codec/change-codec.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import type { Image, Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
 import {
   type Choice,
   resolveConflict,
-} from "../../../pkg/storage/crdt/conflicts/resolve-conflict.js";
-import type { Change } from "../../../pkg/storage/crdt/merge/change.js";
-import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { diffImages, type EntityWrite } from "../../../pkg/storage/crdt/merge/write-change.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { MemoryEntityStore } from "../../support/memory-entity-store.js";
+} from "../../../pkg/storage/crdt/conflicts/resolve-conflict.ts";
+import type { Change } from "../../../pkg/storage/crdt/merge/change.ts";
+import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.ts";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { diffImages, type EntityWrite } from "../../../pkg/storage/crdt/merge/write-change.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { MemoryEntityStore } from "../../support/memory-entity-store.ts";
 
 export interface CrdtSimulationOptions {
   readonly seed: string;

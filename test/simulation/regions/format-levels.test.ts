@@ -3,9 +3,9 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gunzipSync } from "node:zlib";
 import { afterAll, expect, it } from "vitest";
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { openRegionStorage } from "../../../pkg/storage/open-region-storage.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { openRegionStorage } from "../../../pkg/storage/open-region-storage.ts";
 
 /**
  * Recorded region logs with indexes, constraints and violations, and the results of applying them.

@@ -1,5 +1,5 @@
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import { isViolation } from "./schema-model.js";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import { isViolation } from "./schema-model.ts";
 
 /** A change as it is sent. The invariant reads only that, and uses no code of the CRDT. */
 interface SentChange {

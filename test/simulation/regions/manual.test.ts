@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { runsOf } from "../../support/lane-sampling.js";
-import { type CommandOptions, CommandSimulation } from "./command-simulation.js";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { type CommandOptions, CommandSimulation } from "./command-simulation.ts";
 
 const RUNS = runsOf(40);
 const FROM = Number(process.env.SIM_SEED ?? 0);

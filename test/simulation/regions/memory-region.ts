@@ -1,27 +1,27 @@
-import { compareUtf8, type RegionId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.js";
-import { StateEngine } from "../../../pkg/storage/apply/state-engine.js";
-import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/apply/open-session.js";
-import { RegionalRules } from "../../../pkg/storage/crdt/apply/regional-rules.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import type { Image, Resolver } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
+import { compareUtf8, type RegionId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import type { ApplyResult, Digest, Entry } from "../../../pkg/replication/ports/index.ts";
+import { StateEngine } from "../../../pkg/storage/apply/state-engine.ts";
+import { openSession, type RegionalOptions } from "../../../pkg/storage/crdt/apply/open-session.ts";
+import { RegionalRules } from "../../../pkg/storage/crdt/apply/regional-rules.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import type { Image, Resolver } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
 import {
   CONFLICT_MARKS,
   openConflictsOf,
-} from "../../../pkg/storage/crdt/conflicts/open-conflicts.js";
-import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
+} from "../../../pkg/storage/crdt/conflicts/open-conflicts.ts";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
 import type {
   ChangeRun,
   EntityIndexing,
   RegionStore,
   TextRecord,
-} from "../../../pkg/storage/crdt/store/region-store.js";
-import type { IndexRecord } from "../../../pkg/storage/graph/records.js";
-import { definitionOf, isDefinition } from "../../../pkg/storage/index/definitions.js";
-import { MemoryStore } from "../../../pkg/storage/memory/memory-store.js";
-import { definitionLine } from "./schema-model.js";
+} from "../../../pkg/storage/crdt/store/region-store.ts";
+import type { IndexRecord } from "../../../pkg/storage/graph/records.ts";
+import { definitionOf, isDefinition } from "../../../pkg/storage/index/definitions.ts";
+import { MemoryStore } from "../../../pkg/storage/memory/memory-store.ts";
+import { definitionLine } from "./schema-model.ts";
 
 /** An in-memory `RegionStore`. */
 class MemoryRegionStore extends MemoryStore implements RegionStore {

@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../../pkg/base/index.js";
-import { canonicalText } from "../../../pkg/storage/canonical.js";
-import type { Event } from "./crdt-simulation.js";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import { canonicalText } from "../../../pkg/storage/canonical.ts";
+import type { Event } from "./crdt-simulation.ts";
 
 /** One write to one field, with its command. */
 interface FieldWrite {

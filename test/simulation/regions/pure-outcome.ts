@@ -1,13 +1,13 @@
-import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import type { Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.js";
-import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.js";
-import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.js";
-import type { SeededRandom } from "../../support/index.js";
-import { MemoryEntityStore } from "../../support/memory-entity-store.js";
-import { EDGE_IDS, NODE_IDS } from "./random-operations.js";
-import { type Definition, definitionLine, SCHEMA_KEYS } from "./schema-model.js";
+import { parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
+import { parseChange } from "../../../pkg/storage/crdt/codec/change-codec.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import type { Strategy } from "../../../pkg/storage/crdt/conflicts/conflict-resolver.ts";
+import { RegionState } from "../../../pkg/storage/crdt/merge/region-state.ts";
+import { REGION_RULES } from "../../../pkg/storage/crdt/merge/rules.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { MemoryEntityStore } from "../../support/memory-entity-store.ts";
+import { EDGE_IDS, NODE_IDS } from "./random-operations.ts";
+import { type Definition, definitionLine, SCHEMA_KEYS } from "./schema-model.ts";
 
 /** The visible state, with the open and closed conflicts. */
 export interface RegionOutcome {

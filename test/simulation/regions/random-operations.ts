@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../../pkg/base/index.js";
-import type { Operation } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
 
 /** A small key space, so that regions write to the same entities. */
 export const NODE_IDS: readonly string[] = ["a", "b"];

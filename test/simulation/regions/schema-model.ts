@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../../pkg/base/index.js";
-import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.js";
-import type { Operation, SchemaDefinition } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { NODE_IDS } from "./random-operations.js";
+import type { JsonValue } from "../../../pkg/base/index.ts";
+import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
+import type { Operation, SchemaDefinition } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { NODE_IDS } from "./random-operations.ts";
 
 /** Extends `NODE_IDS`, so that more than two nodes can share a value. */
 export const MORE_NODE_IDS: readonly string[] = ["c", "d"];

@@ -1,19 +1,19 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { type JsonValue, NO_POSITION, type RegionId } from "../../../pkg/base/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.js";
-import { encodeOperations, type Operation } from "../../../pkg/storage/index.js";
+import { type JsonValue, NO_POSITION, type RegionId } from "../../../pkg/base/index.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { RegionSettings } from "../../../pkg/storage/crdt/codec/region-settings.ts";
+import { encodeOperations, type Operation } from "../../../pkg/storage/index.ts";
 import {
   openRegionStorage,
   type SingleThreadRegion,
-} from "../../../pkg/storage/open-region-storage.js";
-import { Entries } from "../../contract/index.js";
-import type { SeededRandom } from "../../support/index.js";
-import { definitionLine } from "./schema-model.js";
+} from "../../../pkg/storage/open-region-storage.ts";
+import { Entries } from "../../contract/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { definitionLine } from "./schema-model.ts";
 
 type Sent = Parameters<typeof encodeRegionOperation>[0];
 

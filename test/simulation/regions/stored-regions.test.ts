@@ -1,17 +1,17 @@
 import { expect, it } from "vitest";
-import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
-import { NODE_IDS, randomOperations } from "./random-operations.js";
+import { type JsonValue, parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { pureOutcome, type RegionOutcome } from "./pure-outcome.ts";
+import { NODE_IDS, randomOperations } from "./random-operations.ts";
 import {
   isViolation,
   MORE_NODE_IDS,
   randomSchemaOperations,
   violationProblems,
-} from "./schema-model.js";
-import { StoredRegion } from "./stored-region.js";
+} from "./schema-model.ts";
+import { StoredRegion } from "./stored-region.ts";
 
 const RUNS = runsOf(6);
 const FROM = Number(process.env.SIM_SEED ?? 0);

@@ -1,8 +1,8 @@
-import type { RegionId } from "../../../pkg/base/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import { Entries } from "../../contract/index.js";
-import type { StreamNode } from "./stream-node.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import { Entries } from "../../contract/index.ts";
+import type { StreamNode } from "./stream-node.ts";
 
 /** A proposed command that is not committed yet. */
 export interface Pending {
@@ -14,6 +14,7 @@ export interface Pending {
 
 /** One region: a log, its pending proposals and two nodes, one of which leads. */
 export class Cluster {
+  readonly id: RegionId;
   readonly entries = new Entries();
   readonly log: Entry[] = [];
   readonly pending: Pending[] = [];
@@ -23,7 +24,9 @@ export class Cluster {
   leader = 0;
   skewMs = 0;
 
-  constructor(readonly id: RegionId) {}
+  constructor(id: RegionId) {
+    this.id = id;
+  }
 
   get first(): StreamNode {
     return this.nodes[this.leader] as StreamNode;

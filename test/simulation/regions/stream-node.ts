@@ -1,5 +1,5 @@
-import type { RegionId } from "../../../pkg/base/index.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
+import type { RegionId } from "../../../pkg/base/index.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
 import {
   createRegionCore,
   type RegionCore,
@@ -8,11 +8,11 @@ import {
   type RegionInput,
   type RegionState,
   type StreamRules,
-} from "../../../pkg/replication/multi-region/core/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import type { Region } from "../../../pkg/storage/crdt/codec/region-record.js";
-import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { MemoryRegion } from "./memory-region.js";
+} from "../../../pkg/replication/multi-region/core/index.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import type { Region } from "../../../pkg/storage/crdt/codec/region-record.ts";
+import type { RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { MemoryRegion } from "./memory-region.ts";
 
 export type ExternalEffect = Exclude<RegionEffect, { readonly kind: "load" | "note" }>;
 

@@ -1,27 +1,27 @@
-import { parseRegionId, type RegionId, type RequestId } from "../../../pkg/base/index.js";
+import { parseRegionId, type RegionId, type RequestId } from "../../../pkg/base/index.ts";
 import {
   type ChangesMessage,
   type ChangesResponse,
   type Proposed,
   STREAM_RULES,
   type StreamRules,
-} from "../../../pkg/replication/multi-region/core/index.js";
+} from "../../../pkg/replication/multi-region/core/index.ts";
 import {
   readChangesFrame,
   readResponseFrame,
   toChangesFrame,
   toResponseFrame,
-} from "../../../pkg/replication/multi-region/wire/index.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.js";
-import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.js";
-import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { type SeededRandom, seededRandom } from "../../support/index.js";
-import { pureOutcome, type RegionOutcome } from "./pure-outcome.js";
-import { randomOperations } from "./random-operations.js";
-import { Cluster, type Pending } from "./stream-cluster.js";
-import { type ExternalEffect, StreamNode } from "./stream-node.js";
+} from "../../../pkg/replication/multi-region/wire/index.ts";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.ts";
+import { encodeRegionOperation } from "../../../pkg/storage/crdt/codec/region-commands.ts";
+import { closedName } from "../../../pkg/storage/crdt/conflicts/closed-conflicts.ts";
+import { REGION_RULES, type RegionRules } from "../../../pkg/storage/crdt/merge/rules.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { type SeededRandom, seededRandom } from "../../support/index.ts";
+import { pureOutcome, type RegionOutcome } from "./pure-outcome.ts";
+import { randomOperations } from "./random-operations.ts";
+import { Cluster, type Pending } from "./stream-cluster.ts";
+import { type ExternalEffect, StreamNode } from "./stream-node.ts";
 
 export interface StreamOptions {
   readonly seed: string;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { join } from "../../../pkg/replication/multi-region/core/vectors.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { type StreamOptions, StreamSimulation } from "./stream-simulation.js";
+import { join } from "../../../pkg/replication/multi-region/core/vectors.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { type StreamOptions, StreamSimulation } from "./stream-simulation.ts";
 
 /** Seeds per strategy and region count. The full run uses 350. */
 const RUNS = runsOf(8);

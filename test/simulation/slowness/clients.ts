@@ -1,8 +1,8 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { ReplicationError } from "../../../pkg/replication/index.js";
-import { encodeOperations } from "../../../pkg/storage/index.js";
-import { checkLinearizability, HistoryRecorder } from "../../support/linearizability/index.js";
-import type { Deployment, Member } from "./deployment.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import type { ReplicationError } from "../../../pkg/replication/index.ts";
+import { encodeOperations } from "../../../pkg/storage/index.ts";
+import { checkLinearizability, HistoryRecorder } from "../../support/linearizability/index.ts";
+import type { Deployment, Member } from "./deployment.ts";
 
 const LARGE_TIMEOUT_MS = 60_000;
 /** Any other error is a finding. A write that is applied twice fails its own precondition. */

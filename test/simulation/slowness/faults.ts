@@ -1,8 +1,8 @@
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import type { ReplicatorEvent } from "../../../pkg/replication/index.js";
-import type { Crash, StreamLink } from "../../../pkg/simulation/index.js";
-import type { Clients } from "./clients.js";
-import { type Deployment, Member } from "./deployment.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import type { ReplicatorEvent } from "../../../pkg/replication/index.ts";
+import type { Crash, StreamLink } from "../../../pkg/simulation/index.ts";
+import type { Clients } from "./clients.ts";
+import { type Deployment, Member } from "./deployment.ts";
 
 interface Target {
   readonly deployment: Deployment;

@@ -1,5 +1,5 @@
-import type { Clients } from "./clients.js";
-import type { Deployment, Member } from "./deployment.js";
+import type { Clients } from "./clients.ts";
+import type { Deployment, Member } from "./deployment.ts";
 
 /** A sync is overdue after 5 s; a failover or an in-sync change, and a client's next write follow. */
 export const BOUND_MS = 15_000;

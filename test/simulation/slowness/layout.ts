@@ -1,8 +1,8 @@
-import type { Config } from "../../../pkg/config/index.js";
-import type { Mode } from "../../../pkg/replication/index.js";
-import { WITNESS } from "../../../pkg/simulation/topology.js";
-import type { SeededRandom } from "../../support/index.js";
-import { clusterConfigOf } from "../../support/sim-node.js";
+import type { Config } from "../../../pkg/config/index.ts";
+import type { Mode } from "../../../pkg/replication/index.ts";
+import { WITNESS } from "../../../pkg/simulation/topology.ts";
+import type { SeededRandom } from "../../support/index.ts";
+import { clusterConfigOf } from "../../support/sim-node.ts";
 
 /** The nodes of a deployment. */
 export interface Layout {

@@ -1,10 +1,10 @@
 import { parseArgs } from "node:util";
-import { MODES, type Mode } from "../../../pkg/replication/replicator.js";
-import * as callerFaults from "../callers/faults.js";
-import { runSeed as runCallers } from "../callers/run.js";
-import { importPrevious } from "../callers/upgrade.js";
-import * as slownessFaults from "./faults.js";
-import { runSeed as runSlowness } from "./run.js";
+import { MODES, type Mode } from "../../../pkg/replication/replicator.ts";
+import * as callerFaults from "../callers/faults.ts";
+import { runSeed as runCallers } from "../callers/run.ts";
+import { importPrevious } from "../callers/upgrade.ts";
+import * as slownessFaults from "./faults.ts";
+import { runSeed as runSlowness } from "./run.ts";
 
 const PROGRESS_SEEDS = 100;
 

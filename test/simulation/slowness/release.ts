@@ -3,14 +3,14 @@
  * paths in the previous release, so each must exist there too.
  */
 
-export { runChecks } from "../../../pkg/admin/monitoring/health-checks.js";
-export { WriteBatcher } from "../../../pkg/replication/client/write-batcher.js";
-export { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.js";
-export { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-export { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
-export { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
-export { openRegionStorage } from "../../../pkg/storage/index.js";
-export { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.js";
-export { LOG_LIMITS } from "../../../pkg/wal/limits.js";
-export { SimNode } from "../../support/sim-node.js";
-export { configOf } from "./layout.js";
+export { runChecks } from "../../../pkg/admin/monitoring/health-checks.ts";
+export { WriteBatcher } from "../../../pkg/replication/client/write-batcher.ts";
+export { DEFAULT_HA_LIMITS } from "../../../pkg/replication/ha-standby/core/options.ts";
+export { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+export { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.ts";
+export { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
+export { openRegionStorage } from "../../../pkg/storage/index.ts";
+export { MemoryStorage } from "../../../pkg/storage/memory/memory-storage.ts";
+export { LOG_LIMITS } from "../../../pkg/wal/limits.ts";
+export { SimNode } from "../../support/sim-node.ts";
+export { configOf } from "./layout.ts";

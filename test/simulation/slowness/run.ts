@@ -1,17 +1,17 @@
-import type { Mode } from "../../../pkg/replication/index.js";
-import { seededRandom, settle } from "../../support/index.js";
-import { override } from "../accidents/override.js";
-import { Clients } from "./clients.js";
-import { CURRENT, Deployment, Member, type Trace } from "./deployment.js";
-import { CLUSTER_FAULTS, type Fault, MACHINE_FAULTS } from "./faults.js";
+import type { Mode } from "../../../pkg/replication/index.ts";
+import { seededRandom, settle } from "../../support/index.ts";
+import { override } from "../accidents/override.ts";
+import { Clients } from "./clients.ts";
+import { CURRENT, Deployment, Member, type Trace } from "./deployment.ts";
+import { CLUSTER_FAULTS, type Fault, MACHINE_FAULTS } from "./faults.ts";
 import {
   BOUND_MS,
   checkProgress,
   checkReadiness,
   checkRecovery,
   measureTraffic,
-} from "./invariants.js";
-import { chooseLayout, survives } from "./layout.js";
+} from "./invariants.ts";
+import { chooseLayout, survives } from "./layout.ts";
 
 export interface RunOptions {
   readonly trace?: Trace | undefined;

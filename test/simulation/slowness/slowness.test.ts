@@ -1,10 +1,10 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.js";
-import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/index.js";
-import { MODES } from "../../../pkg/replication/replicator.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { override } from "../accidents/override.js";
-import { runSeed } from "./run.js";
+import { RULES as PAIR_RULES } from "../../../pkg/replication/ha-standby/core/rules.ts";
+import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/index.ts";
+import { MODES } from "../../../pkg/replication/replicator.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { override } from "../accidents/override.ts";
+import { runSeed } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(64);

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { taking } from "./sim-writer.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { taking } from "./sim-writer.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t (v)";
 const INSERT = "INSERT INTO t VALUES (1)";

@@ -1,7 +1,7 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { contentOf } from "../../support/sqlite/workload.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { contentOf } from "../../support/sqlite/workload.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const SCHEMA = `CREATE TABLE t (id INTEGER PRIMARY KEY, v);
   CREATE TABLE c (t REFERENCES t ON DELETE CASCADE)`;

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { handleOn } from "./driver-handle.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { handleOn } from "./driver-handle.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const INSERT = "INSERT INTO t VALUES (1)";
 

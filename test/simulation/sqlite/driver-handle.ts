@@ -1,7 +1,7 @@
-import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
-import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import { unwrap } from "../../../pkg/sqlite/remote/protocol.js";
-import type { SqliteMember } from "./sqlite-cluster.js";
+import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.ts";
+import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.ts";
+import { unwrap } from "../../../pkg/sqlite/remote/protocol.ts";
+import type { SqliteMember } from "./sqlite-cluster.ts";
 
 const OPTIONS = { isReadOnly: false, mustExist: false, hasForeignKeys: true };
 

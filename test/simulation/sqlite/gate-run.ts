@@ -2,18 +2,18 @@
 
 import Database from "better-sqlite3";
 import { expect } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import { GATE_RULES, type GateRules } from "../../../pkg/sqlite/gate/core/rules.js";
-import { ExecutionGate } from "../../../pkg/sqlite/gate/execution-gate.js";
-import * as commandRules from "../../../pkg/sqlite/replica/sqlite-command-rules.js";
-import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
-import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
-import { contentOf } from "../../support/sqlite/workload.js";
-import { taking } from "./sim-writer.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import { GATE_RULES, type GateRules } from "../../../pkg/sqlite/gate/core/rules.ts";
+import { ExecutionGate } from "../../../pkg/sqlite/gate/execution-gate.ts";
+import * as commandRules from "../../../pkg/sqlite/replica/sqlite-command-rules.ts";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.ts";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
+import { taking } from "./sim-writer.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const schemaOf = (isDeferred: boolean) => `CREATE TABLE journal (id);
   CREATE TABLE n (v); INSERT INTO n VALUES (1); CREATE TABLE p (id INTEGER PRIMARY KEY);
@@ -30,11 +30,14 @@ interface Transaction {
 }
 
 class Workload {
+  readonly random: SeededRandom;
   readonly transactions: Transaction[] = [];
   /** Writes that one caller sent to one leader without waiting in between. */
   readonly pipelines: Transaction[][] = [];
 
-  constructor(readonly random: SeededRandom) {}
+  constructor(random: SeededRandom) {
+    this.random = random;
+  }
 
   async pipeline(member: SqliteMember): Promise<void> {
     const { term, isLeader } = await member.replicator.health();

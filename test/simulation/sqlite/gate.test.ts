@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { ModeName } from "../../../pkg/simulation/topology.js";
-import type { GateRules } from "../../../pkg/sqlite/gate/core/rules.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
-import { runGate } from "./gate-run.js";
+import type { ModeName } from "../../../pkg/simulation/topology.ts";
+import type { GateRules } from "../../../pkg/sqlite/gate/core/rules.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { runGate } from "./gate-run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? repeated(4, scaled(200, 2_000)));

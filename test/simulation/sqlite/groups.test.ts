@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { taking } from "./sim-writer.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { taking } from "./sim-writer.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 it("executes a group once, although it is larger than an apply batch", async () => {
   const cluster = await SqliteCluster.start("standalone", "CREATE TABLE t (v)");

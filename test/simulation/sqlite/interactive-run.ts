@@ -5,12 +5,12 @@
 
 import Database from "better-sqlite3";
 import { expect } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/client/index.js";
-import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import { contentOf } from "../../support/sqlite/workload.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import type { RaftReplicator } from "../../../pkg/replication/client/index.ts";
+import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 export const LAYOUTS = {
   raft: ["raft", {}],
@@ -44,12 +44,14 @@ interface Transaction {
 }
 
 class Run {
+  readonly cluster: SqliteCluster;
   readonly transactions: Transaction[] = [];
   readonly random: SeededRandom;
   /** For each transaction that has not ended, whether its process still runs. */
   readonly open = new Map<number, () => boolean>();
 
-  constructor(readonly cluster: SqliteCluster) {
+  constructor(cluster: SqliteCluster) {
+    this.cluster = cluster;
     this.random = cluster.world.random.fork("workload");
   }
 

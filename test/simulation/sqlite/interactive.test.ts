@@ -1,7 +1,7 @@
 import { afterEach, expect, it, vi } from "vitest";
-import { LOCAL_RULES } from "../../../pkg/sqlite/format/local-rules.js";
-import { repeated, scaled } from "../../support/lane-sampling.js";
-import { CASES, LAYOUTS, runInteractive } from "./interactive-run.js";
+import { LOCAL_RULES } from "../../../pkg/sqlite/format/local-rules.ts";
+import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { CASES, LAYOUTS, runInteractive } from "./interactive-run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = Number(process.env.SIM_COUNT ?? repeated(6, scaled(2 * CASES, 2_000)));

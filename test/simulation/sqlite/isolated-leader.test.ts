@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished, vi } from "vitest";
-import { GRANT_MS } from "../../../pkg/replication/driver/read-lease.js";
-import { HistoryGate, isWriter } from "../../../pkg/replication/history/gate.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { GRANT_MS } from "../../../pkg/replication/driver/read-lease.ts";
+import { HistoryGate, isWriter } from "../../../pkg/replication/history/gate.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 it.each(["raft", "ha_standby"] as const)(
   "HI-15 in %s, a leader that refuses its own clients refuses forwarded writes and reads",

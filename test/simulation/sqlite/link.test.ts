@@ -1,14 +1,14 @@
 import { expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { DriverLink, LOST } from "../../../pkg/sqlite/drivers/link/link.js";
-import { planOf } from "../../../pkg/sqlite/drivers/plan.js";
-import { NEW_STATE } from "../../../pkg/sqlite/drivers/protocol.js";
-import { mayCommit } from "../../../pkg/sqlite/drivers/route.js";
-import { LocalClients } from "../../../pkg/sqlite/drivers/server/clients.js";
-import { unwrap } from "../../../pkg/sqlite/remote/protocol.js";
-import { closedError } from "../../../pkg/sqlite/replica/thread.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { DriverLink, LOST } from "../../../pkg/sqlite/drivers/link/link.ts";
+import { planOf } from "../../../pkg/sqlite/drivers/plan.ts";
+import { NEW_STATE } from "../../../pkg/sqlite/drivers/protocol.ts";
+import { mayCommit } from "../../../pkg/sqlite/drivers/route.ts";
+import { LocalClients } from "../../../pkg/sqlite/drivers/server/clients.ts";
+import { unwrap } from "../../../pkg/sqlite/remote/protocol.ts";
+import { closedError } from "../../../pkg/sqlite/replica/thread.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const OPTIONS = {
   isReadOnly: false,

@@ -1,9 +1,9 @@
 /** Where the statements of a transaction run, and what the gate learns of them. */
 
 import { expect, it, vi } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { taking } from "./sim-writer.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { taking } from "./sim-writer.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t (v)";
 const INSERT = "INSERT INTO t VALUES (1)";

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.js";
-import type { SqlConnection } from "../../../pkg/sqlite/api/connection.js";
-import { taking } from "./sim-writer.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { COORDINATE_ACTION } from "../../../pkg/replication/mode/write-gate.ts";
+import type { SqlConnection } from "../../../pkg/sqlite/api/connection.ts";
+import { taking } from "./sim-writer.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t (v)";
 const INSERT = "INSERT INTO t VALUES (1)";

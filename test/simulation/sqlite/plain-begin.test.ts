@@ -1,11 +1,11 @@
 /** A plain BEGIN of a driver takes the write lock, and must still behave like a reader of a WAL file. */
 
 import { describe, expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { handleOn } from "./driver-handle.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { handleOn } from "./driver-handle.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t AS SELECT 0 AS n";
 const READ = "SELECT n FROM t";

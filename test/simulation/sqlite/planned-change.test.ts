@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t AS SELECT 0 AS n";
 const INCREMENT = "UPDATE t SET n = n + 1";

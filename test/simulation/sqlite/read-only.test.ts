@@ -1,9 +1,9 @@
 /** Transactions that hold the write lock and only read. */
 
 import { expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const SCHEMA = "CREATE TABLE t AS SELECT 0 AS n";
 const SEEDS = Array.from({ length: runsOf(3) }, (_, at) => Number(process.env.SIM_SEED ?? 1) + at);

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
-import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import { SqliteCluster } from "./sqlite-cluster.js";
+import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.ts";
+import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.ts";
+import { SqliteCluster } from "./sqlite-cluster.ts";
 
 const HANDLE = {
   isReadOnly: false,

@@ -3,31 +3,33 @@ import { appendFileSync, writeFileSync } from "node:fs";
 import type { MessagePort } from "node:worker_threads";
 import { crc32 } from "node:zlib";
 import Database from "better-sqlite3";
-import type { Position } from "../../../pkg/base/index.js";
-import type { Entry, StateMachine } from "../../../pkg/replication/ports/index.js";
-import { VERIFY_LIMITS } from "../../../pkg/replication/verification/core/limits.js";
-import { delay, silentLogger } from "../../../pkg/runtime/index.js";
-import type { SimSystem } from "../../../pkg/simulation/sim-machine.js";
-import { ApplyTimer } from "../../../pkg/sqlite/replica/apply-timer.js";
-import { ReaderPool } from "../../../pkg/sqlite/session/reader-pool.js";
-import { stringify } from "../../../pkg/sqlite/values.js";
-import { Executor } from "../../../pkg/sqlite/writer/executor.js";
-import { gateHandlers } from "../../../pkg/sqlite/writer/gate-handlers.js";
-import { localHandlers } from "../../../pkg/sqlite/writer/local-transactions.js";
-import { Writer } from "../../../pkg/sqlite/writer/writer.js";
+import type { Position } from "../../../pkg/base/index.ts";
+import type { Entry, StateMachine } from "../../../pkg/replication/ports/index.ts";
+import { VERIFY_LIMITS } from "../../../pkg/replication/verification/core/limits.ts";
+import { delay, silentLogger } from "../../../pkg/runtime/index.ts";
+import type { SimSystem } from "../../../pkg/simulation/sim-machine.ts";
+import { ApplyTimer } from "../../../pkg/sqlite/replica/apply-timer.ts";
+import { ReaderPool } from "../../../pkg/sqlite/session/reader-pool.ts";
+import { stringify } from "../../../pkg/sqlite/values.ts";
+import { Executor } from "../../../pkg/sqlite/writer/executor.ts";
+import { gateHandlers } from "../../../pkg/sqlite/writer/gate-handlers.ts";
+import { localHandlers } from "../../../pkg/sqlite/writer/local-transactions.ts";
+import { Writer } from "../../../pkg/sqlite/writer/writer.ts";
 import {
   type CallPort,
   connectCalls,
   type Handlers,
   serveCalls,
-} from "../../../pkg/threads/thread-calls.js";
-import { contentOf } from "../../support/sqlite/workload.js";
+} from "../../../pkg/threads/thread-calls.ts";
+import { contentOf } from "../../support/sqlite/workload.ts";
 
 /** A statement that takes this much virtual time, whenever a writer executes it. */
 export const taking = (ms: number, sql: string): string => `${sql} /* takes ${ms} */`;
 
 /** The real writer on a real file. A queue in virtual time stands for its thread. */
 export class SimWriter implements StateMachine {
+  readonly file: string;
+  readonly system: SimSystem;
   readonly gatePort: MessagePort;
   readonly calls;
   restores = 0;
@@ -37,10 +39,9 @@ export class SimWriter implements StateMachine {
   #last: Promise<unknown> = Promise.resolve();
   #isClosed = false;
 
-  constructor(
-    readonly file: string,
-    readonly system: SimSystem,
-  ) {
+  constructor(file: string, system: SimSystem) {
+    this.file = file;
+    this.system = system;
     const callbacks = {
       logger: silentLogger,
       callFunction: unsupported,

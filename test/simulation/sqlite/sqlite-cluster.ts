@@ -2,25 +2,25 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import type { AnyReplicator } from "../../../pkg/replication/client/index.js";
-import { SimNetwork, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
-import type { SimWorld } from "../../../pkg/simulation/sim-machine.js";
-import { SimWitness } from "../../../pkg/simulation/sim-witness.js";
-import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.js";
-import type { ConnectionOptions } from "../../../pkg/sqlite/api/connection.js";
-import { libraryVersion } from "../../../pkg/sqlite/file/connection.js";
-import { commandHeader, type PackedResult } from "../../../pkg/sqlite/format/command.js";
-import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.js";
-import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.js";
-import { LocalWriter } from "../../../pkg/sqlite/session/local-writer.js";
-import { Sender } from "../../../pkg/sqlite/session/sender.js";
-import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.js";
-import { preloadModes } from "../../../pkg/wiring/create-replicator.js";
-import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.js";
-import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.js";
-import { drainMicrotasks } from "../../harness/microtasks.js";
-import { configOf, SimNode } from "../../support/sim-node.js";
-import { SimWriter } from "./sim-writer.js";
+import type { AnyReplicator } from "../../../pkg/replication/client/index.ts";
+import { SimNetwork, seededRandom, VirtualTime } from "../../../pkg/simulation/index.ts";
+import type { SimWorld } from "../../../pkg/simulation/sim-machine.ts";
+import { SimWitness } from "../../../pkg/simulation/sim-witness.ts";
+import { type ModeName, sitesOf, WITNESS } from "../../../pkg/simulation/topology.ts";
+import type { ConnectionOptions } from "../../../pkg/sqlite/api/connection.ts";
+import { libraryVersion } from "../../../pkg/sqlite/file/connection.ts";
+import { commandHeader, type PackedResult } from "../../../pkg/sqlite/format/command.ts";
+import { ReplicatedConnection } from "../../../pkg/sqlite/session/connection.ts";
+import type { ConnectionDeps } from "../../../pkg/sqlite/session/deps.ts";
+import { LocalWriter } from "../../../pkg/sqlite/session/local-writer.ts";
+import { Sender } from "../../../pkg/sqlite/session/sender.ts";
+import type { CommandOptions } from "../../../pkg/state-machine/replicated-state-machine.ts";
+import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
+import { SQLITE_KIND } from "../../../pkg/wiring/kinds/sqlite.ts";
+import type { StateKind } from "../../../pkg/wiring/kinds/state-kind.ts";
+import { drainMicrotasks } from "../../harness/microtasks.ts";
+import { configOf, SimNode } from "../../support/sim-node.ts";
+import { SimWriter } from "./sim-writer.ts";
 
 await preloadModes(SQLITE_KIND);
 
@@ -31,6 +31,8 @@ interface Options {
 }
 
 export class SqliteMember extends SimNode {
+  readonly file: string;
+  readonly options: Options;
   replicator!: AnyReplicator;
   writer!: SimWriter;
   readonly events: string[] = [];
@@ -38,13 +40,10 @@ export class SqliteMember extends SimNode {
   #sender!: Sender;
   #localWriter!: LocalWriter;
 
-  constructor(
-    name: string,
-    world: SimWorld,
-    readonly file: string,
-    readonly options: Options,
-  ) {
+  constructor(name: string, world: SimWorld, file: string, options: Options) {
     super(name, world);
+    this.file = file;
+    this.options = options;
   }
 
   start(): Promise<void> {

@@ -1,9 +1,9 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import type { MultiRegionReplicator } from "../../../pkg/replication/client/index.js";
-import { delay } from "../../../pkg/runtime/index.js";
-import { repeated, runsOf } from "../../support/lane-sampling.js";
-import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.js";
+import type { MultiRegionReplicator } from "../../../pkg/replication/client/index.ts";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { repeated, runsOf } from "../../support/lane-sampling.ts";
+import { SqliteCluster, type SqliteMember } from "./sqlite-cluster.ts";
 
 const SCHEMA = `CREATE TABLE calls (n INTEGER PRIMARY KEY, id TEXT);
   CREATE TABLE accounts (id INTEGER PRIMARY KEY, balance INTEGER);

@@ -1,10 +1,10 @@
 import Database from "better-sqlite3";
 import { expect, it } from "vitest";
-import { parse, stringify } from "../../../pkg/sqlite/values.js";
-import { Entries } from "../../contract/entries.js";
-import { partsOf, runsOf } from "../../support/lane-sampling.js";
-import { command, Replica, sqlCommand } from "../../support/sqlite/replica.js";
-import { contentOf, seeded } from "../../support/sqlite/workload.js";
+import { parse, stringify } from "../../../pkg/sqlite/values.ts";
+import { Entries } from "../../contract/entries.ts";
+import { partsOf, runsOf } from "../../support/lane-sampling.ts";
+import { command, Replica, sqlCommand } from "../../support/sqlite/replica.ts";
+import { contentOf, seeded } from "../../support/sqlite/workload.ts";
 
 const ROUNDS = 12;
 const STATE = { lastInsertRowid: "0", changes: 0, toggled: [] };

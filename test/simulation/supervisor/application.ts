@@ -1,9 +1,9 @@
-import { delay } from "../../../pkg/runtime/index.js";
-import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.js";
-import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.js";
-import type { Exit, Observation } from "../../../pkg/supervisor/core/state.js";
-import type { Instance } from "../../../pkg/supervisor/instance.js";
-import type { Machine, World } from "./world.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { DriverSession } from "../../../pkg/sqlite/drivers/server/session.ts";
+import { ThreadLock } from "../../../pkg/sqlite/drivers/server/thread-lock.ts";
+import type { Exit, Observation } from "../../../pkg/supervisor/core/state.ts";
+import type { Instance } from "../../../pkg/supervisor/instance.ts";
+import type { Machine, World } from "./world.ts";
 
 export const FAILURE: Exit = { isSuccess: false, text: "exited with code 1", hasListened: false };
 export const SUCCESS: Exit = { isSuccess: true, text: "exited with code 0", hasListened: true };
@@ -18,6 +18,8 @@ const HANDLE = {
 
 /** An instance that keeps writing its number, through a driver's session, until it has exited. */
 export class SimInstance implements Instance {
+  readonly world: World;
+  readonly machine: Machine;
   readonly number: number;
   readonly exited: Promise<Exit>;
   readonly gone: Promise<void>;
@@ -36,11 +38,9 @@ export class SimInstance implements Instance {
   #hasExited = false;
   #settled: Promise<void> | undefined;
 
-  constructor(
-    readonly world: World,
-    readonly machine: Machine,
-    term: number | undefined,
-  ) {
+  constructor(world: World, machine: Machine, term: number | undefined) {
+    this.world = world;
+    this.machine = machine;
     const { random } = world;
     this.number = world.instances.push(this);
     this.#deps = { ...machine.member.connectionDeps, resolveMs: 15_000 };

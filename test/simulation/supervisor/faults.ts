@@ -1,7 +1,7 @@
-import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.js";
-import type { MultiRegionReplicator, RaftReplicator } from "../../../pkg/replication/index.js";
-import { FAILURE, type SimInstance, SUCCESS } from "./application.js";
-import { HANG_TIMEOUT_MS, type Machine, STOP_TIMEOUT_MS, type World } from "./world.js";
+import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.ts";
+import type { MultiRegionReplicator, RaftReplicator } from "../../../pkg/replication/index.ts";
+import { FAILURE, type SimInstance, SUCCESS } from "./application.ts";
+import { HANG_TIMEOUT_MS, type Machine, STOP_TIMEOUT_MS, type World } from "./world.ts";
 
 /** From a fault to the next acknowledged write, including the application's start. */
 export const FAILOVER_MS = 5_000;

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import type { RaftReplicator } from "../../../pkg/replication/index.js";
-import type { SqlConnection } from "../../../pkg/sqlite/api/connection.js";
-import { taking } from "../sqlite/sim-writer.js";
-import { SqliteCluster } from "../sqlite/sqlite-cluster.js";
+import type { RaftReplicator } from "../../../pkg/replication/index.ts";
+import type { SqlConnection } from "../../../pkg/sqlite/api/connection.ts";
+import { taking } from "../sqlite/sim-writer.ts";
+import { SqliteCluster } from "../sqlite/sqlite-cluster.ts";
 
 const insert = (value: string) => `INSERT INTO t VALUES ('${value}')`;
 

@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { delay } from "../../../pkg/runtime/index.js";
-import { awaitFirstStart } from "../../../pkg/supervisor/first-start.js";
-import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import type { SqliteMember } from "../sqlite/sqlite-cluster.js";
-import { LAYOUTS, type Layout, World } from "./world.js";
+import { delay } from "../../../pkg/runtime/index.ts";
+import { awaitFirstStart } from "../../../pkg/supervisor/first-start.ts";
+import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import type { SqliteMember } from "../sqlite/sqlite-cluster.ts";
+import { LAYOUTS, type Layout, World } from "./world.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const SEARCH_SEEDS = 100;

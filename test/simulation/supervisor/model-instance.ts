@@ -1,7 +1,7 @@
-import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.js";
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import type { Observation } from "../../../pkg/supervisor/core/state.js";
-import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.js";
+import { BLOCKED_MS } from "../../../pkg/replication/client/application-status.ts";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import type { Observation } from "../../../pkg/supervisor/core/state.ts";
+import { SUPERVISOR_LIMITS } from "../../../pkg/supervisor/limits.ts";
 
 /** Shorter timeouts let every member fail in turn within one run. */
 export const LIMITS = { ...SUPERVISOR_LIMITS, hangMs: 4_000, startMs: 8_000 };
@@ -20,6 +20,8 @@ export type Defect = (typeof DEFECTS)[number];
 
 /** An instance in the model of a cluster. Its times are those of its member. */
 export class ModelInstance {
+  readonly term: number | undefined;
+  readonly startMs: number;
   stage: "running" | "exited" | "gone" | "settled" = "running";
   isSignalled = false;
   isFenced = false;
@@ -39,12 +41,14 @@ export class ModelInstance {
 
   /** @param startMs - how long it needs to listen, apart from a migration */
   constructor(
-    readonly term: number | undefined,
-    readonly startMs: number,
+    term: number | undefined,
+    startMs: number,
     defect: Defect | undefined,
     nowMs: number,
     random: SeededRandom,
   ) {
+    this.term = term;
+    this.startMs = startMs;
     this.isDefective = defect !== undefined;
     const migrationMs = defect === undefined && random.chance(1, 8) ? 3 * LIMITS.startMs : 0;
     const listens = defect === undefined || defect === "hang" || defect === "failed check";

@@ -1,8 +1,8 @@
 import { expect, it, onTestFinished } from "vitest";
-import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { override } from "../accidents/override.js";
-import { runModel } from "./model.js";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { override } from "../accidents/override.ts";
+import { runModel } from "./model.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const seeds = (count: number) => Array.from({ length: count }, (_, at) => FIRST + at);

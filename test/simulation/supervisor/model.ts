@@ -3,9 +3,9 @@
  * of an hour, and orders of events that real protocols rarely produce.
  */
 
-import { REPORT_TIMEOUT_MS } from "../../../pkg/replication/client/cluster-application.js";
-import { type NodeTime, seededRandom, VirtualTime } from "../../../pkg/simulation/index.js";
-import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
+import { REPORT_TIMEOUT_MS } from "../../../pkg/replication/client/cluster-application.ts";
+import { type NodeTime, seededRandom, VirtualTime } from "../../../pkg/simulation/index.ts";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.ts";
 import {
   deadlineOf,
   initialState,
@@ -14,11 +14,11 @@ import {
   type SupervisorEffect,
   type SupervisorInput,
   type SupervisorState,
-} from "../../../pkg/supervisor/core/state.js";
-import { isEnding, stepSupervisor } from "../../../pkg/supervisor/core/step.js";
-import { reportOf } from "../../../pkg/supervisor/core/takeover.js";
-import { DEFECTS, type Defect, LIMITS, ModelInstance } from "./model-instance.js";
-import type { Layout } from "./world.js";
+} from "../../../pkg/supervisor/core/state.ts";
+import { isEnding, stepSupervisor } from "../../../pkg/supervisor/core/step.ts";
+import { reportOf } from "../../../pkg/supervisor/core/takeover.ts";
+import { DEFECTS, type Defect, LIMITS, ModelInstance } from "./model-instance.ts";
+import type { Layout } from "./world.ts";
 
 const OPTIONS = { stopTimeoutMs: 10_000, port: 8080, limits: LIMITS, rules: SUPERVISOR_RULES };
 const FAULTY_MS = 120_000;
@@ -33,6 +33,8 @@ const MEMBERS = {
 
 /** One process of a member. */
 class Member {
+  readonly model: Model;
+  readonly id: string;
   readonly state: SupervisorState;
   readonly clock: NodeTime;
   readonly hasCommand: boolean;
@@ -54,10 +56,9 @@ class Member {
   #suspensions = 0;
   #cancelTimeout: (() => void) | undefined;
 
-  constructor(
-    readonly model: Model,
-    readonly id: string,
-  ) {
+  constructor(model: Model, id: string) {
+    this.model = model;
+    this.id = id;
     this.clock = model.time.clock();
     this.state = initialState(model.knowsServer.has(id));
     this.hasCommand = !model.withoutCommand.has(id);

@@ -1,5 +1,5 @@
-import { awaitHealth, FAILOVER_MS, FAULTS } from "./faults.js";
-import { type Layout, World } from "./world.js";
+import { awaitHealth, FAILOVER_MS, FAULTS } from "./faults.ts";
+import { type Layout, World } from "./world.ts";
 
 export type FaultName = keyof typeof FAULTS;
 export const FAULT_NAMES = Object.keys(FAULTS) as FaultName[];

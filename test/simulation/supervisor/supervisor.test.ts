@@ -1,9 +1,9 @@
 import { expect, it, onTestFinished } from "vitest";
-import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.js";
-import { runsOf } from "../../support/lane-sampling.js";
-import { override } from "../accidents/override.js";
-import { FAULT_NAMES, runSeed } from "./run.js";
-import { LAYOUTS } from "./world.js";
+import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.ts";
+import { runsOf } from "../../support/lane-sampling.ts";
+import { override } from "../accidents/override.ts";
+import { FAULT_NAMES, runSeed } from "./run.ts";
+import { LAYOUTS } from "./world.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 /** By default, each fault occurs in one of the layouts. */

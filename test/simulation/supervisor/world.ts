@@ -1,10 +1,10 @@
-import { expectSupervisors } from "../../../pkg/replication/client/cluster-application.js";
-import { delay, type Logger } from "../../../pkg/runtime/index.js";
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.js";
-import { Supervisor } from "../../../pkg/supervisor/supervisor.js";
-import { SqliteCluster, type SqliteMember } from "../sqlite/sqlite-cluster.js";
-import { SimInstance } from "./application.js";
+import { expectSupervisors } from "../../../pkg/replication/client/cluster-application.ts";
+import { delay, type Logger } from "../../../pkg/runtime/index.ts";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import { LeaderTasks } from "../../../pkg/state-machine/leader-tasks.ts";
+import { Supervisor } from "../../../pkg/supervisor/supervisor.ts";
+import { SqliteCluster, type SqliteMember } from "../sqlite/sqlite-cluster.ts";
+import { SimInstance } from "./application.ts";
 
 export const LAYOUTS = ["raft", "pair", "primary region"] as const;
 export type Layout = (typeof LAYOUTS)[number];
@@ -27,6 +27,8 @@ const BUSY_MS = 150;
 
 /** A member with what `nornic-replication run` adds to it. */
 export class Machine {
+  readonly world: World;
+  readonly member: SqliteMember;
   /** Undefined on a member that runs no command. */
   supervisor: Supervisor | undefined;
   isBroken = false;
@@ -35,10 +37,10 @@ export class Machine {
   /** Resolves when the node has closed, after its supervisor has stopped. */
   closed: Promise<void> | undefined;
 
-  constructor(
-    readonly world: World,
-    readonly member: SqliteMember,
-  ) {}
+  constructor(world: World, member: SqliteMember) {
+    this.world = world;
+    this.member = member;
+  }
 
   get name(): string {
     return this.member.name;
@@ -104,6 +106,7 @@ export class Machine {
 
 /** A SQLite cluster, the instances that have run on it, and the findings. */
 export class World {
+  readonly cluster: SqliteCluster;
   readonly machines: readonly Machine[];
   readonly random: SeededRandom;
   /** In the order of their starts. */
@@ -117,7 +120,8 @@ export class World {
   writes = 0;
   #busyUntilMs = 0;
 
-  private constructor(readonly cluster: SqliteCluster) {
+  private constructor(cluster: SqliteCluster) {
+    this.cluster = cluster;
     this.random = cluster.world.random.fork("supervisor");
     this.machines = cluster.members.map((member) => new Machine(this, member));
     for (const { replicator } of cluster.members) expectSupervisors(replicator);

@@ -1,11 +1,11 @@
-import type { Awaitable } from "../../../pkg/base/index.js";
+import type { Awaitable } from "../../../pkg/base/index.ts";
 import {
   type ApplyResult,
   type Entry,
   ForwardingStateMachine,
   type StateMachine,
-} from "../../../pkg/replication/ports/index.js";
-import { delay, type Timers } from "../../../pkg/runtime/index.js";
+} from "../../../pkg/replication/ports/index.ts";
+import { delay, type Timers } from "../../../pkg/runtime/index.ts";
 
 /** Runs a state machine as if in a thread of its own, where applying takes time and calls queue. */
 export class ApplicationThread extends ForwardingStateMachine {

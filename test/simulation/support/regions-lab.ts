@@ -9,26 +9,26 @@ import {
   parseNodeId,
   parseRegionId,
   type RegionId,
-} from "../../../pkg/base/index.js";
-import type { Config } from "../../../pkg/config/index.js";
-import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.js";
-import type { ReplicatorClient } from "../../../pkg/replication/client/replicator-client.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { Health, RegionHealth } from "../../../pkg/replication/health-types.js";
-import type { MultiRegionSettings } from "../../../pkg/replication/multi-region/index.js";
-import type { Durability, Receipt } from "../../../pkg/replication/replicator.js";
+} from "../../../pkg/base/index.ts";
+import type { Config } from "../../../pkg/config/index.ts";
+import { loadOrCreateIdentity } from "../../../pkg/data-dir/identity.ts";
+import type { ReplicatorClient } from "../../../pkg/replication/client/replicator-client.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import type { Health, RegionHealth } from "../../../pkg/replication/health-types.ts";
+import type { MultiRegionSettings } from "../../../pkg/replication/multi-region/index.ts";
+import type { Durability, Receipt } from "../../../pkg/replication/replicator.ts";
 import {
   type LogFields,
   type Metrics,
   noMetrics,
   silentLogger,
-} from "../../../pkg/runtime/index.js";
-import { encodeOperations, type Operation, openRegionStorage } from "../../../pkg/storage/index.js";
-import { openSegmentedLog } from "../../../pkg/wal/index.js";
-import { type NodeTime, SimNetwork, seededRandom, VirtualTime } from "../../support/index.js";
-import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
-import { settleDiskAndRemovals } from "./settle-disk.js";
-import { withoutSyncs } from "./without-syncs.js";
+} from "../../../pkg/runtime/index.ts";
+import { encodeOperations, type Operation, openRegionStorage } from "../../../pkg/storage/index.ts";
+import { openSegmentedLog } from "../../../pkg/wal/index.ts";
+import { type NodeTime, SimNetwork, seededRandom, VirtualTime } from "../../support/index.ts";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.ts";
+import { settleDiskAndRemovals } from "./settle-disk.ts";
+import { withoutSyncs } from "./without-syncs.ts";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,

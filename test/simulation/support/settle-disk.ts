@@ -1,6 +1,6 @@
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { hasPendingSyncs } from "../../../pkg/runtime/node/synced-descriptor.js";
-import { settle } from "../../support/index.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { hasPendingSyncs } from "../../../pkg/runtime/node/synced-descriptor.ts";
+import { settle } from "../../support/index.ts";
 
 /** Node's resource types for pending file system requests, and for the pauses between chunks. */
 const DISK = ["FSReqPromise", "CloseReq", "Immediate"];

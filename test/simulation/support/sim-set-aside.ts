@@ -1,4 +1,4 @@
-import { SetAside, type SetAsideDeps } from "../../../pkg/replication/set-aside/index.js";
+import { SetAside, type SetAsideDeps } from "../../../pkg/replication/set-aside/index.ts";
 
 /** Set-aside data in the root of a simulated disk, for nodes that are wired by hand. */
 export function simSetAside(

@@ -1,14 +1,14 @@
-import { NO_POSITION, type RequestId } from "../../../pkg/base/index.js";
-import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.js";
-import type { ReplicationLimits, ReplicatorClient } from "../../../pkg/replication/index.js";
-import type { StateMachine } from "../../../pkg/replication/ports/index.js";
+import { NO_POSITION, type RequestId } from "../../../pkg/base/index.ts";
+import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
+import type { ReplicationLimits, ReplicatorClient } from "../../../pkg/replication/index.ts";
+import type { StateMachine } from "../../../pkg/replication/ports/index.ts";
 import {
   createMemoryStorage,
   encodeOperations,
   type Operation,
-} from "../../../pkg/storage/index.js";
-import { type SimDisk, SimNetwork, seededRandom, type VirtualTime } from "../../support/index.js";
-import { clusterConfigOf, SimNode } from "../../support/sim-node.js";
+} from "../../../pkg/storage/index.ts";
+import { type SimDisk, SimNetwork, seededRandom, type VirtualTime } from "../../support/index.ts";
+import { clusterConfigOf, SimNode } from "../../support/sim-node.ts";
 
 export interface StandaloneOptions {
   readonly time: VirtualTime;

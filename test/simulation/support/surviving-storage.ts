@@ -1,14 +1,14 @@
-import type { Position } from "../../../pkg/base/index.js";
+import type { Position } from "../../../pkg/base/index.ts";
 import type {
   ApplyResult,
   Digest,
   Entry,
   SnapshotReader,
   StateMachine,
-} from "../../../pkg/replication/ports/index.js";
-import { delay, type Timers } from "../../../pkg/runtime/index.js";
-import { createMemoryStorage, type MemoryStorage } from "../../../pkg/storage/index.js";
-import type { SeededRandom } from "../../support/index.js";
+} from "../../../pkg/replication/ports/index.ts";
+import { delay, type Timers } from "../../../pkg/runtime/index.ts";
+import { createMemoryStorage, type MemoryStorage } from "../../../pkg/storage/index.ts";
+import type { SeededRandom } from "../../support/index.ts";
 
 /** Observes every change of the state. */
 export interface StorageObserver {

@@ -1,4 +1,4 @@
-import { EventQueue } from "../../../pkg/simulation/event-queue.js";
+import { EventQueue } from "../../../pkg/simulation/event-queue.ts";
 
 /** A discrete-event scheduler on virtual time. */
 export class Timeline {

@@ -6,9 +6,9 @@ import {
   type RequestHandler,
   type Transport,
   TransportError,
-} from "../../../pkg/replication/ports/index.js";
-import { delay, type Timers } from "../../../pkg/runtime/index.js";
-import type { Ratio, SeededRandom } from "../../support/index.js";
+} from "../../../pkg/replication/ports/index.ts";
+import { delay, type Timers } from "../../../pkg/runtime/index.ts";
+import type { Ratio, SeededRandom } from "../../support/index.ts";
 
 /** Faults injected per RPC, in addition to those of the byte stream. */
 export interface CallFaults {

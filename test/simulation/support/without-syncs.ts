@@ -1,5 +1,5 @@
-import type { StateMachine } from "../../../pkg/replication/ports/index.js";
-import type { Storage } from "../../../pkg/storage/index.js";
+import type { StateMachine } from "../../../pkg/replication/ports/index.ts";
+import type { Storage } from "../../../pkg/storage/index.ts";
 
 /**
  * Wraps a store that outlives its node's processes, without the real disk syncs that simulated time

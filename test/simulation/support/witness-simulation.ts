@@ -1,13 +1,13 @@
-import { type NodeId, parseNodeId } from "../../../pkg/base/index.js";
+import { type NodeId, parseNodeId } from "../../../pkg/base/index.ts";
 import {
   LeaseRegister,
   openArbiter,
   witnessHandler,
-} from "../../../pkg/replication/arbiter/index.js";
-import type { Arbiter } from "../../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.js";
-import type { ArbiterUnderTest } from "../../contract/arbiter-contract.js";
+} from "../../../pkg/replication/arbiter/index.ts";
+import type { Arbiter } from "../../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { type ClusterTransport, createTransport } from "../../../pkg/transport/index.ts";
+import type { ArbiterUnderTest } from "../../contract/arbiter-contract.ts";
 import {
   type NodeTime,
   type SeededRandom,
@@ -15,7 +15,7 @@ import {
   SimNetwork,
   seededRandom,
   VirtualTime,
-} from "../../support/index.js";
+} from "../../support/index.ts";
 
 const LIMIT = { ticksMax: 400_000 };
 const HOST = "w";

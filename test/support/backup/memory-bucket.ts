@@ -1,6 +1,6 @@
-import { BackupError, missingObject } from "../../../pkg/backup/errors.js";
-import type { ObjectStore } from "../../../pkg/backup/index.js";
-import { isInRange } from "../../../pkg/backup/object-store.js";
+import { BackupError, missingObject } from "../../../pkg/backup/errors.ts";
+import type { ObjectStore } from "../../../pkg/backup/index.ts";
+import { isInRange } from "../../../pkg/backup/object-store.ts";
 
 /** Runs before and after each request, and may delay or fail it. */
 export type Interceptor = (phase: "request" | "response", request: string) => Promise<void>;

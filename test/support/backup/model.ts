@@ -1,5 +1,5 @@
-import { NO_POSITION } from "../../../pkg/base/index.js";
-import type { GraphReader, Operation } from "../../../pkg/storage/index.js";
+import { NO_POSITION } from "../../../pkg/base/index.ts";
+import type { GraphReader, Operation } from "../../../pkg/storage/index.ts";
 
 const SHARED_NODES = 6;
 

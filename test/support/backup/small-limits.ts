@@ -1,5 +1,5 @@
 import { afterAll, beforeAll } from "vitest";
-import { BACKUP_LIMITS } from "../../../pkg/backup/limits.js";
+import { BACKUP_LIMITS } from "../../../pkg/backup/limits.ts";
 
 /** Makes the tests of a suite merge segments and summarize listings within seconds. */
 export function useSmallBackupLimits(): void {

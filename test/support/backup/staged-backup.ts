@@ -1,30 +1,30 @@
-import type { ArchiveSource } from "../../../pkg/backup/archive/source.js";
-import { packEntries } from "../../../pkg/backup/entry-codec.js";
+import type { ArchiveSource } from "../../../pkg/backup/archive/source.ts";
+import { packEntries } from "../../../pkg/backup/entry-codec.ts";
 import {
   encodeIdentity,
   FIRST_TENURE,
   type Identity,
   type Tenure,
-} from "../../../pkg/backup/identity.js";
+} from "../../../pkg/backup/identity.ts";
 import {
   handoverName,
   identityName,
   pointName,
   segmentName,
   timelineId,
-} from "../../../pkg/backup/names.js";
-import { ClaimFile } from "../../../pkg/backup/ownership/claim-file.js";
-import { lastTermOf } from "../../../pkg/backup/ownership/rules.js";
-import { Repository } from "../../../pkg/backup/repository.js";
+} from "../../../pkg/backup/names.ts";
+import { ClaimFile } from "../../../pkg/backup/ownership/claim-file.ts";
+import { lastTermOf } from "../../../pkg/backup/ownership/rules.ts";
+import { Repository } from "../../../pkg/backup/repository.ts";
 import {
   type History,
   historyUpTo,
   type Timeline,
-} from "../../../pkg/replication/history/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { SimDisk, seededRandom, VirtualTime } from "../index.js";
-import { type Interceptor, MemoryBucket } from "./memory-bucket.js";
+} from "../../../pkg/replication/history/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { SimDisk, seededRandom, VirtualTime } from "../index.ts";
+import { type Interceptor, MemoryBucket } from "./memory-bucket.ts";
 
 /** A log of ten entries in term 1. */
 export const ORIGINAL: History = {

@@ -1,14 +1,14 @@
 import { Duplex } from "node:stream";
-import { BoltConnection } from "../../../pkg/database/frontend/bolt/connection.js";
-import { Dechunker, TOO_LARGE } from "../../../pkg/database/frontend/bolt/dechunker.js";
-import { BOLT_LIMITS, type BoltLimits } from "../../../pkg/database/frontend/bolt/limits.js";
-import { REQUESTS, type RequestName } from "../../../pkg/database/frontend/bolt/requests.js";
-import type { QueryResult, QuerySession } from "../../../pkg/database/frontend/bolt/session.js";
-import { VERSION_RANGES } from "../../../pkg/database/frontend/bolt/versions.js";
-import { Authenticator } from "../../../pkg/database/service/index.js";
-import type { Cancel } from "../../../pkg/runtime/index.js";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { MessageWriter, Unpacker, type Value } from "../../../pkg/storage/values/index.js";
+import { BoltConnection } from "../../../pkg/database/frontend/bolt/connection.ts";
+import { Dechunker, TOO_LARGE } from "../../../pkg/database/frontend/bolt/dechunker.ts";
+import { BOLT_LIMITS, type BoltLimits } from "../../../pkg/database/frontend/bolt/limits.ts";
+import { REQUESTS, type RequestName } from "../../../pkg/database/frontend/bolt/requests.ts";
+import type { QueryResult, QuerySession } from "../../../pkg/database/frontend/bolt/session.ts";
+import { VERSION_RANGES } from "../../../pkg/database/frontend/bolt/versions.ts";
+import { Authenticator } from "../../../pkg/database/service/index.ts";
+import type { Cancel } from "../../../pkg/runtime/index.ts";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { MessageWriter, Unpacker, type Value } from "../../../pkg/storage/values/index.ts";
 
 const REPLIES: Readonly<Record<number, string>> = {
   112: "SUCCESS",

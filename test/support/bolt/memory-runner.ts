@@ -1,5 +1,5 @@
-import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.js";
-import { CypherEngine, type Execution, WriteSet } from "../../../pkg/database/cypher/index.js";
+import { type LogIndex, toLogIndex, toTerm } from "../../../pkg/base/index.ts";
+import { CypherEngine, type Execution, WriteSet } from "../../../pkg/database/cypher/index.ts";
 import type {
   QueryResult,
   QueryRunner,
@@ -9,11 +9,11 @@ import type {
   RowBatch,
   SessionClient,
   TransactionOptions,
-} from "../../../pkg/database/frontend/bolt/index.js";
-import { parseBookmark, toBookmark } from "../../../pkg/database/service/index.js";
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
-import { Packer, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
-import { TestGraph } from "../cypher/test-graph.js";
+} from "../../../pkg/database/frontend/bolt/index.ts";
+import { parseBookmark, toBookmark } from "../../../pkg/database/service/index.ts";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { Packer, type Value, type ValueMap } from "../../../pkg/storage/values/index.ts";
+import { TestGraph } from "../cypher/test-graph.ts";
 
 /**
  * Runs Bolt queries on the real engine over an in-memory graph. It has no isolation, so use it for

@@ -1,8 +1,8 @@
-import type { LogIndex, NodeId, Term } from "../../../pkg/base/index.js";
-import type { ArbiterRequest, HaInput } from "../../../pkg/replication/ha-standby/core/effects.js";
-import { isSameSet } from "../../../pkg/replication/ha-standby/core/failover/lease.js";
-import type { HaTicks } from "../../../pkg/replication/ha-standby/core/options.js";
-import type { LeaseRecord } from "../../../pkg/replication/ports/index.js";
+import type { LogIndex, NodeId, Term } from "../../../pkg/base/index.ts";
+import type { ArbiterRequest, HaInput } from "../../../pkg/replication/ha-standby/core/effects.ts";
+import { isSameSet } from "../../../pkg/replication/ha-standby/core/failover/lease.ts";
+import type { HaTicks } from "../../../pkg/replication/ha-standby/core/options.ts";
+import type { LeaseRecord } from "../../../pkg/replication/ports/index.ts";
 
 export const at = (index: number) => index as LogIndex;
 export const inEpoch = (epoch: number) => epoch as Term;

@@ -1,17 +1,17 @@
-import type { NodeId, Position } from "../../../pkg/base/index.js";
-import type { HaEffect, HaInput } from "../../../pkg/replication/ha-standby/core/effects.js";
+import type { NodeId, Position } from "../../../pkg/base/index.ts";
+import type { HaEffect, HaInput } from "../../../pkg/replication/ha-standby/core/effects.ts";
 import {
   DEFAULT_HA_LIMITS,
   type HaOptions,
-} from "../../../pkg/replication/ha-standby/core/options.js";
-import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/rules.js";
-import type { Stage } from "../../../pkg/replication/ha-standby/core/standby/stage.js";
-import type { HaState } from "../../../pkg/replication/ha-standby/core/state.js";
-import { createHaCore, type HaCore } from "../../../pkg/replication/ha-standby/core/step.js";
-import { type HaMessage, toWalBatch } from "../../../pkg/replication/ha-standby/messages.js";
-import type { Entry, HardState } from "../../../pkg/replication/ports/index.js";
-import type { TermRun } from "../../../pkg/replication/progress/index.js";
-import { at, inEpoch, name, TestArbiter, TICKS } from "./arbiter.js";
+} from "../../../pkg/replication/ha-standby/core/options.ts";
+import { RULES, type Rules } from "../../../pkg/replication/ha-standby/core/rules.ts";
+import type { Stage } from "../../../pkg/replication/ha-standby/core/standby/stage.ts";
+import type { HaState } from "../../../pkg/replication/ha-standby/core/state.ts";
+import { createHaCore, type HaCore } from "../../../pkg/replication/ha-standby/core/step.ts";
+import { type HaMessage, toWalBatch } from "../../../pkg/replication/ha-standby/messages.ts";
+import type { Entry, HardState } from "../../../pkg/replication/ports/index.ts";
+import type { TermRun } from "../../../pkg/replication/progress/index.ts";
+import { at, inEpoch, name, TestArbiter, TICKS } from "./arbiter.ts";
 
 export { at, inEpoch, name, TICKS };
 
@@ -64,6 +64,8 @@ type Change = Partial<Omit<HaOptions, "id" | "peers">>;
  * service) respond immediately; messages are queued until `deliver`.
  */
 export class TestCluster {
+  readonly change: Change;
+  readonly rules: Partial<Rules>;
   readonly nodes = new Map<NodeId, TestNode>();
   readonly ids: readonly NodeId[];
   readonly arbiter = new TestArbiter();
@@ -72,11 +74,9 @@ export class TestCluster {
   dropKind: HaMessage["kind"] | null = null;
   messages: Envelope[] = [];
 
-  constructor(
-    ids: readonly string[],
-    readonly change: Change = {},
-    readonly rules: Partial<Rules> = {},
-  ) {
+  constructor(ids: readonly string[], change: Change = {}, rules: Partial<Rules> = {}) {
+    this.change = change;
+    this.rules = rules;
     this.ids = ids.map(name);
   }
 

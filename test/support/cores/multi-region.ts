@@ -1,16 +1,16 @@
-import { parseRegionId, type RegionId } from "../../../pkg/base/index.js";
+import { parseRegionId, type RegionId } from "../../../pkg/base/index.ts";
 import type {
   RegionEffect,
   RegionInput,
-} from "../../../pkg/replication/multi-region/core/effects.js";
+} from "../../../pkg/replication/multi-region/core/effects.ts";
 import type {
   ChangesMessage,
   ChangesRun,
   Vector,
-} from "../../../pkg/replication/multi-region/core/messages.js";
-import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/options.js";
-import type { RegionState, RegionView } from "../../../pkg/replication/multi-region/core/state.js";
-import { createRegionCore } from "../../../pkg/replication/multi-region/core/step.js";
+} from "../../../pkg/replication/multi-region/core/messages.ts";
+import type { RegionCoreOptions } from "../../../pkg/replication/multi-region/core/options.ts";
+import type { RegionState, RegionView } from "../../../pkg/replication/multi-region/core/state.ts";
+import { createRegionCore } from "../../../pkg/replication/multi-region/core/step.ts";
 
 export const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name) as RegionId) as [
   RegionId,

@@ -1,19 +1,19 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../pkg/base/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import type { TermRun } from "../../../pkg/replication/progress/index.js";
-import type { RaftEffect, RaftInput } from "../../../pkg/replication/raft/core/effects.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../pkg/base/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import type { TermRun } from "../../../pkg/replication/progress/index.ts";
+import type { RaftEffect, RaftInput } from "../../../pkg/replication/raft/core/effects.ts";
 import {
   decodeMembership,
   encodeMembership,
   type Member,
-} from "../../../pkg/replication/raft/core/membership.js";
+} from "../../../pkg/replication/raft/core/membership.ts";
 import {
   DEFAULT_RAFT_LIMITS,
   type RaftOptions,
-} from "../../../pkg/replication/raft/core/options.js";
-import type { RaftState } from "../../../pkg/replication/raft/core/state.js";
-import { createRaftCore, type RaftCore } from "../../../pkg/replication/raft/core/step.js";
-import { type RaftMessage, toAppend } from "../../../pkg/replication/raft/messages.js";
+} from "../../../pkg/replication/raft/core/options.ts";
+import type { RaftState } from "../../../pkg/replication/raft/core/state.ts";
+import { createRaftCore, type RaftCore } from "../../../pkg/replication/raft/core/step.ts";
+import { type RaftMessage, toAppend } from "../../../pkg/replication/raft/messages.ts";
 
 /** With a 10 ms tick: heartbeat 100 ms, election timeout 1 to 1.5 s, lease 500 ms. */
 export const DEFAULT_TICKS: RaftOptions["ticks"] = {

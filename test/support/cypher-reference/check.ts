@@ -1,10 +1,10 @@
 /** Runs scenarios on a subject and reports where it differs from the reference. */
 
-import { findDifference, showActual, showExpected } from "./compare.js";
-import type { Feature } from "./generator/source.js";
-import { printGraph, printProperties } from "./print.js";
-import { generateScenario, type Scenario, type Statement } from "./scenario.js";
-import type { Result, Run, Subject, Transaction } from "./subject.js";
+import { findDifference, showActual, showExpected } from "./compare.ts";
+import type { Feature } from "./generator/source.ts";
+import { printGraph, printProperties } from "./print.ts";
+import { generateScenario, type Scenario, type Statement } from "./scenario.ts";
+import type { Result, Run, Subject, Transaction } from "./subject.ts";
 
 export const QUERIES_PER_SEED = 100;
 

@@ -1,8 +1,8 @@
 /** Decides whether a result is one of those that the reference allows. */
 
-import { isList, isNumber, type Value } from "./graph.js";
-import type { Expected } from "./reference/clauses.js";
-import type { Cell, Result } from "./subject.js";
+import { isList, isNumber, type Value } from "./graph.ts";
+import type { Expected } from "./reference/clauses.ts";
+import type { Cell, Result } from "./subject.ts";
 
 type Shown = Value | Cell;
 

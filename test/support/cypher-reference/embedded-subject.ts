@@ -1,8 +1,8 @@
 /** A graph of the public library as a subject, so that any release can be one. */
 
-import type { Graph } from "../../../pkg/database/embedded/graph.js";
-import { toCell, toJsonParameters } from "./sqlite-subject.js";
-import type { Result, Run, Subject, Transaction } from "./subject.js";
+import type { Graph } from "../../../pkg/database/embedded/graph.ts";
+import { toCell, toJsonParameters } from "./sqlite-subject.ts";
+import type { Result, Run, Subject, Transaction } from "./subject.ts";
 
 const rowsOf = (records: readonly object[]): Result["rows"] =>
   records.map((record) => Object.values(record).map(toCell));

@@ -1,11 +1,11 @@
 /** Faults of the optimizer and the read cache, planted in the real code for one test. */
 
 import { vi } from "vitest";
-import { LOGICAL_RULES, PHYSICAL_RULES } from "../../../pkg/database/cypher/optimizer/optimize.js";
-import type { Pipeline, Step } from "../../../pkg/database/cypher/planner/plan.js";
-import { CachedLinks } from "../../../pkg/storage/cache/cached-links.js";
-import { CachedRecords } from "../../../pkg/storage/cache/cached-records.js";
-import { LinkPage } from "../../../pkg/storage/cache/link-page.js";
+import { LOGICAL_RULES, PHYSICAL_RULES } from "../../../pkg/database/cypher/optimizer/optimize.ts";
+import type { Pipeline, Step } from "../../../pkg/database/cypher/planner/plan.ts";
+import { CachedLinks } from "../../../pkg/storage/cache/cached-links.ts";
+import { CachedRecords } from "../../../pkg/storage/cache/cached-records.ts";
+import { LinkPage } from "../../../pkg/storage/cache/link-page.ts";
 
 const mapSteps = (pipeline: Pipeline, map: (step: Step) => Step): Pipeline => ({
   ...pipeline,

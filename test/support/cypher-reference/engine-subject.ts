@@ -1,12 +1,12 @@
 /** The engine on a store in memory, with any cache, any optimizer rules and arbitrary statistics. */
 
 import { crc32 } from "node:zlib";
-import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.js";
-import { fromStoredMap, toJson } from "../../../pkg/storage/values/index.js";
-import { Session } from "../cypher/session.js";
-import { type CacheSettings, TestGraph } from "../cypher/test-graph.js";
-import { toCell, toJsonParameters } from "./sqlite-subject.js";
-import type { Run, Subject } from "./subject.js";
+import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.ts";
+import { fromStoredMap, toJson } from "../../../pkg/storage/values/index.ts";
+import { Session } from "../cypher/session.ts";
+import { type CacheSettings, TestGraph } from "../cypher/test-graph.ts";
+import { toCell, toJsonParameters } from "./sqlite-subject.ts";
+import type { Run, Subject } from "./subject.ts";
 
 export interface EngineSettings {
   readonly cache: CacheSettings;

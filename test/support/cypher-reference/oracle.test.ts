@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
-import { RULE_NAMES } from "../../../pkg/database/cypher/index.js";
-import { CACHES } from "../cypher/test-graph.js";
-import { runsOf } from "../lane-sampling.js";
-import { check, QUERIES_PER_SEED } from "./check.js";
-import { findDifference, rowCountOf } from "./compare.js";
-import { ENGINE_BUGS } from "./engine-bugs.js";
-import { openEngineSubject } from "./engine-subject.js";
-import { FEATURES, type Feature } from "./generator/source.js";
-import { PLANTED_BUGS } from "./planted-bugs.js";
-import { generateScenario } from "./scenario.js";
-import { openSqliteSubject } from "./sqlite-subject.js";
-import type { Subject } from "./subject.js";
+import { RULE_NAMES } from "../../../pkg/database/cypher/index.ts";
+import { CACHES } from "../cypher/test-graph.ts";
+import { runsOf } from "../lane-sampling.ts";
+import { check, QUERIES_PER_SEED } from "./check.ts";
+import { findDifference, rowCountOf } from "./compare.ts";
+import { ENGINE_BUGS } from "./engine-bugs.ts";
+import { openEngineSubject } from "./engine-subject.ts";
+import { FEATURES, type Feature } from "./generator/source.ts";
+import { PLANTED_BUGS } from "./planted-bugs.ts";
+import { generateScenario } from "./scenario.ts";
+import { openSqliteSubject } from "./sqlite-subject.ts";
+import type { Subject } from "./subject.ts";
 
 function parseFeatures(list: string | undefined): readonly Feature[] {
   if (list === undefined || list === "all") return FEATURES;

@@ -1,7 +1,7 @@
 /** Wrappers that make a correct subject faulty, whatever its engine. */
 
-import { printProperties } from "./print.js";
-import type { Result, Run, Subject } from "./subject.js";
+import { printProperties } from "./print.ts";
+import type { Result, Run, Subject } from "./subject.ts";
 
 type Bug = (subject: Subject) => Subject;
 

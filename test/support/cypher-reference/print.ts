@@ -1,6 +1,6 @@
 /** Prints query trees and graphs as Cypher text. */
 
-import { type Graph, isList, type Literal, type Properties } from "./graph.js";
+import { type Graph, isList, type Literal, type Properties } from "./graph.ts";
 import type {
   Aggregate,
   Bounds,
@@ -15,7 +15,7 @@ import type {
   Projection,
   Query,
   RelationshipPattern,
-} from "./query.js";
+} from "./query.ts";
 
 /** Joins the parts that are present. */
 const words = (...parts: (string | false | undefined)[]) => parts.filter(Boolean).join(" ");

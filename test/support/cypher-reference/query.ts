@@ -1,6 +1,6 @@
 /** The query tree that the generator builds, the printer prints and the reference evaluates. */
 
-import type { Literal } from "./graph.js";
+import type { Literal } from "./graph.ts";
 
 export type Comparison = "=" | "<>" | "<" | "<=" | ">" | ">=";
 export type StringOperator = "STARTS WITH" | "ENDS WITH" | "CONTAINS";

@@ -1,16 +1,16 @@
 /** Generates a graph and a series of statements, with the results that the reference expects. */
 
-import { seededRandom } from "../../../pkg/simulation/index.js";
-import { generateGraph, generateIndexes, generateParameters } from "./generator/data.js";
-import { SUBQUERIES } from "./generator/match.js";
-import { queryOf, readQuery } from "./generator/queries.js";
-import { type Feature, Source } from "./generator/source.js";
-import { writeQuery } from "./generator/writes.js";
-import type { Graph } from "./graph.js";
-import { printGraph, printQuery } from "./print.js";
-import type { Chain, Parameters, Query } from "./query.js";
-import { type Expected, runQuery } from "./reference/clauses.js";
-import { Undecided } from "./reference/context.js";
+import { seededRandom } from "../../../pkg/simulation/index.ts";
+import { generateGraph, generateIndexes, generateParameters } from "./generator/data.ts";
+import { SUBQUERIES } from "./generator/match.ts";
+import { queryOf, readQuery } from "./generator/queries.ts";
+import { type Feature, Source } from "./generator/source.ts";
+import { writeQuery } from "./generator/writes.ts";
+import type { Graph } from "./graph.ts";
+import { printGraph, printQuery } from "./print.ts";
+import type { Chain, Parameters, Query } from "./query.ts";
+import { type Expected, runQuery } from "./reference/clauses.ts";
+import { Undecided } from "./reference/context.ts";
 
 export interface Statement {
   readonly kind: "read" | "write" | "audit";
@@ -66,16 +66,15 @@ const DISCARD_PERCENT = [92, 65];
 const divides = (text: string): boolean => text.includes(" / ");
 
 class ScenarioBuilder {
+  readonly newSource: () => Source;
   readonly steps: Step[] = [];
   readonly #reads: { query: Query; parameters: Parameters }[] = [];
   /** Graphs are never changed in place, so that each statement keeps the one it saw. */
   #committed: Graph;
   #uncommitted: Graph | undefined;
 
-  constructor(
-    readonly newSource: () => Source,
-    graph: Graph,
-  ) {
+  constructor(newSource: () => Source, graph: Graph) {
+    this.newSource = newSource;
     this.#committed = graph;
   }
 

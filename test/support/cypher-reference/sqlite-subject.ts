@@ -1,11 +1,11 @@
 /** The product as a subject: Cypher sessions on a standalone node with SQLite storage. */
 
-import type { JsonObject, JsonValue } from "../../../pkg/base/index.js";
-import type { Queries } from "../../../pkg/database/session/index.js";
-import { allRows, openQueryFixture } from "../query-fixture.js";
-import { isList, type Literal } from "./graph.js";
-import type { Parameters } from "./query.js";
-import type { Cell, Run, Subject, Transaction } from "./subject.js";
+import type { JsonObject, JsonValue } from "../../../pkg/base/index.ts";
+import type { Queries } from "../../../pkg/database/session/index.ts";
+import { allRows, openQueryFixture } from "../query-fixture.ts";
+import { isList, type Literal } from "./graph.ts";
+import type { Parameters } from "./query.ts";
+import type { Cell, Run, Subject, Transaction } from "./subject.ts";
 
 const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
 

@@ -1,6 +1,6 @@
 /** What the oracle needs from the engine under test. */
 
-import type { Parameters } from "./query.js";
+import type { Parameters } from "./query.ts";
 
 /** A result value. An entity is identified by its content, and all numbers are `number`. */
 export type Cell =

@@ -1,5 +1,5 @@
-import { CypherEngine, CypherError } from "../../../pkg/database/cypher/index.js";
-import { Session } from "./session.js";
+import { CypherEngine, CypherError } from "../../../pkg/database/cypher/index.ts";
+import { Session } from "./session.ts";
 
 /** The seed corpus, which covers every clause. */
 const CORPUS = [
@@ -28,12 +28,11 @@ const FRAGMENTS = (
 
 /** A seeded query fuzzer: the same seed produces the same queries. */
 export class QueryFuzzer {
+  readonly corpus: readonly string[];
   #state: number;
 
-  constructor(
-    readonly corpus: readonly string[],
-    seed: number,
-  ) {
+  constructor(corpus: readonly string[], seed: number) {
+    this.corpus = corpus;
     this.#state = (seed % 2_147_483_646) + 1;
   }
 

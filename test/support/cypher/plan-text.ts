@@ -1,4 +1,4 @@
-import type { PlanStep } from "../../../pkg/database/cypher/index.js";
+import type { PlanStep } from "../../../pkg/database/cypher/index.ts";
 
 const DETAILS_MAX = 100;
 

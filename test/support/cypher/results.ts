@@ -1,7 +1,7 @@
-import { CypherEngine } from "../../../pkg/database/cypher/index.js";
-import type { Value } from "../../../pkg/storage/values/index.js";
-import { Session } from "./session.js";
-import { canonical } from "./tck-values.js";
+import { CypherEngine } from "../../../pkg/database/cypher/index.ts";
+import type { Value } from "../../../pkg/storage/values/index.ts";
+import { Session } from "./session.ts";
+import { canonical } from "./tck-values.ts";
 
 const engine = new CypherEngine();
 

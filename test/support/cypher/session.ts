@@ -4,9 +4,9 @@ import {
   type Procedure,
   type QueryContext,
   WriteSet,
-} from "../../../pkg/database/cypher/index.js";
-import type { Value, ValueMap } from "../../../pkg/storage/values/index.js";
-import { TestGraph } from "./test-graph.js";
+} from "../../../pkg/database/cypher/index.ts";
+import type { Value, ValueMap } from "../../../pkg/storage/values/index.ts";
+import { TestGraph } from "./test-graph.ts";
 
 export interface QueryResult {
   readonly columns: readonly string[];
@@ -20,16 +20,25 @@ const NOW = 1_714_979_289_123_456_789n;
 
 /** Runs queries in autocommit mode on a store in memory. */
 export class Session {
+  readonly engine: CypherEngine;
+  readonly graph;
+  readonly more: Partial<QueryContext> & {
+    readonly procedures?: ReadonlyMap<string, Procedure>;
+  };
   #ids = 0;
   #random = 1;
 
   constructor(
-    readonly engine: CypherEngine,
-    readonly graph = new TestGraph(),
-    readonly more: Partial<QueryContext> & {
+    engine: CypherEngine,
+    graph = new TestGraph(),
+    more: Partial<QueryContext> & {
       readonly procedures?: ReadonlyMap<string, Procedure>;
     } = {},
-  ) {}
+  ) {
+    this.engine = engine;
+    this.graph = graph;
+    this.more = more;
+  }
 
   context(parameters: ValueMap, writeSet = new WriteSet(this.graph.source)): QueryContext {
     return {

@@ -2,18 +2,18 @@ import { readdirSync, readFileSync } from "node:fs";
 import path from "node:path";
 import { AstBuilder, compile, GherkinClassicTokenMatcher, Parser } from "@cucumber/gherkin";
 import { IdGenerator, type PickleStep } from "@cucumber/messages";
-import type { Awaitable } from "../../../pkg/base/index.js";
+import type { Awaitable } from "../../../pkg/base/index.ts";
 import {
   CypherEngine,
   CypherError,
   type ErrorKind,
   type Procedure,
-} from "../../../pkg/database/cypher/index.js";
-import { equals, type Value, type ValueMap } from "../../../pkg/storage/values/index.js";
-import { TCK_DIRECTORY } from "../../harness/prerequisites.js";
-import { type QueryResult, Session } from "./session.js";
-import { canonical, readValue } from "./tck-values.js";
-import { CACHES, type CacheSettings, TestGraph } from "./test-graph.js";
+} from "../../../pkg/database/cypher/index.ts";
+import { equals, type Value, type ValueMap } from "../../../pkg/storage/values/index.ts";
+import { TCK_DIRECTORY } from "../../harness/prerequisites.ts";
+import { type QueryResult, Session } from "./session.ts";
+import { canonical, readValue } from "./tck-values.ts";
+import { CACHES, type CacheSettings, TestGraph } from "./test-graph.ts";
 
 export interface Scenario {
   /** For example `List12 [7] Fail when …`, with the example number for a scenario outline. */

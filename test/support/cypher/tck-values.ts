@@ -8,7 +8,7 @@ import {
   PathValue,
   type Value,
   type ValueMap,
-} from "../../../pkg/storage/values/index.js";
+} from "../../../pkg/storage/values/index.ts";
 
 /**
  * Formats a value in a canonical form of the TCK's notation (`(:A {x: 1})`, `[:T]`,
@@ -59,10 +59,13 @@ export function readValue(text: string): Value {
 }
 
 class Reader {
+  readonly text: string;
   #at = 0;
   #ids = 0;
 
-  constructor(readonly text: string) {}
+  constructor(text: string) {
+    this.text = text;
+  }
 
   end(): void {
     this.#space();

@@ -1,16 +1,16 @@
 import Database from "better-sqlite3";
-import { byteBudget } from "../../../pkg/base/index.js";
-import type { WriteSet } from "../../../pkg/database/cypher/index.js";
-import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.js";
-import { toPosition } from "../../../pkg/storage/apply/state-engine.js";
-import { type CacheTuning, ReadCache } from "../../../pkg/storage/cache/read-cache.js";
-import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.js";
-import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.js";
-import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.js";
-import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.js";
-import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.js";
-import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.js";
-import { parseStoredMap, storedText } from "../../../pkg/storage/values/index.js";
+import { byteBudget } from "../../../pkg/base/index.ts";
+import type { WriteSet } from "../../../pkg/database/cypher/index.ts";
+import { toOperations } from "../../../pkg/database/session/cypher/write-set-operations.ts";
+import { toPosition } from "../../../pkg/storage/apply/state-engine.ts";
+import { type CacheTuning, ReadCache } from "../../../pkg/storage/cache/read-cache.ts";
+import { LEVEL_NEWEST, type Operation } from "../../../pkg/storage/index.ts";
+import { DigestSums } from "../../../pkg/storage/integrity/digest-sums.ts";
+import { graphModel } from "../../../pkg/storage/sqlite/graph/graph-model.ts";
+import { SqliteSource } from "../../../pkg/storage/sqlite/graph/sqlite-source.ts";
+import { definePropertiesText } from "../../../pkg/storage/sqlite/graph/stored-properties.ts";
+import { prepareSchema, writeState } from "../../../pkg/storage/sqlite/schema.ts";
+import { parseStoredMap, storedText } from "../../../pkg/storage/values/index.ts";
 
 export interface CacheSettings {
   readonly bytes: number;

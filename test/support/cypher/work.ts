@@ -1,10 +1,10 @@
 /** Compares the cost of statements by `Execution.work`, which does not depend on the machine. */
 
-import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.js";
-import type { Value } from "../../../pkg/storage/values/index.js";
-import { Session } from "./session.js";
-import { canonical } from "./tck-values.js";
-import { type CacheSettings, TestGraph } from "./test-graph.js";
+import { CypherEngine, type RuleName, WriteSet } from "../../../pkg/database/cypher/index.ts";
+import type { Value } from "../../../pkg/storage/values/index.ts";
+import { Session } from "./session.ts";
+import { canonical } from "./tck-values.ts";
+import { type CacheSettings, TestGraph } from "./test-graph.ts";
 
 export type Parameters = Readonly<Record<string, Value>>;
 

@@ -1,7 +1,7 @@
 /** Seeded documents and search strings over one small vocabulary, so that searches have hits. */
 
-import { seededRandom } from "../index.js";
-import type { LuceneDocument } from "./lucene.js";
+import { seededRandom } from "../index.ts";
+import type { LuceneDocument } from "./lucene.ts";
 
 export const FIELDS = ["title", "body", "tag"] as const;
 

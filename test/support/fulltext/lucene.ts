@@ -5,7 +5,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { delimiter, join } from "node:path";
 import { fileURLToPath } from "node:url";
-import { LUCENE_JARS } from "../../harness/prerequisites.js";
+import { LUCENE_JARS } from "../../harness/prerequisites.ts";
 
 export type LuceneDocument = Readonly<Record<string, string | readonly string[]>>;
 /** The position of each matching document, with its score. */

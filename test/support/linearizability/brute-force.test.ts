@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { isLinearizableByBruteForce } from "./brute-force.js";
-import { checkLinearizability, type Operation } from "./index.js";
-import { arbitraryHistory, mutateHistory, randomHistory } from "./random-history.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import { isLinearizableByBruteForce } from "./brute-force.ts";
+import { checkLinearizability, type Operation } from "./index.ts";
+import { arbitraryHistory, mutateHistory, randomHistory } from "./random-history.ts";
 
 const HISTORIES = 2000;
 const WILD = 10_000;

@@ -1,4 +1,4 @@
-import type { Operation, Value } from "./operation.js";
+import type { Operation, Value } from "./operation.ts";
 
 /**
  * A brute-force reference checker: tries every permutation of every subset of the operations.

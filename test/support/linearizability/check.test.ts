@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { type CheckReport, checkLinearizability, HistoryError, type Operation } from "./index.js";
-import { mutateHistory, randomHistory } from "./random-history.js";
+import { seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import { type CheckReport, checkLinearizability, HistoryError, type Operation } from "./index.ts";
+import { mutateHistory, randomHistory } from "./random-history.ts";
 
 type At = readonly [invokedAt: number, returnedAt: number];
 const timed = ([invokedAt, returnedAt]: At, client = "c1") => ({

@@ -1,7 +1,7 @@
-import { type Explanation, explain, type Oracle } from "./explain.js";
-import { type Operation, validateOperation } from "./operation.js";
-import { toProblem } from "./problem.js";
-import { Search, type SearchResult } from "./search.js";
+import { type Explanation, explain, type Oracle } from "./explain.ts";
+import { type Operation, validateOperation } from "./operation.ts";
+import { toProblem } from "./problem.ts";
+import { Search, type SearchResult } from "./search.ts";
 
 export interface CheckLimits {
   /** Maximum search steps per key, which bounds the time. A step examines one pending operation. */

@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import { isLinearizableByBruteForce } from "./brute-force.js";
-import { checkLinearizability, type Explanation, type Operation } from "./index.js";
-import { mutateHistory, randomHistory } from "./random-history.js";
+import { seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import { isLinearizableByBruteForce } from "./brute-force.ts";
+import { checkLinearizability, type Explanation, type Operation } from "./index.ts";
+import { mutateHistory, randomHistory } from "./random-history.ts";
 
 function explained(history: readonly Operation[]): Explanation | undefined {
   return checkLinearizability(history).explanations[0];

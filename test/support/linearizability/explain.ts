@@ -1,4 +1,4 @@
-import type { Operation, Value } from "./operation.js";
+import type { Operation, Value } from "./operation.ts";
 
 /** A minimized counterexample for a key that is not linearizable. */
 export interface Explanation {

@@ -1,4 +1,4 @@
-import type { Expectation, Operation, Value } from "./operation.js";
+import type { Expectation, Operation, Value } from "./operation.ts";
 
 /** The value id of an absent register. Written values have ids from 1. */
 export const ABSENT = 0;

@@ -15,14 +15,14 @@
 export {
   type CheckReport,
   checkLinearizability,
-} from "./check.js";
-export type { Explanation } from "./explain.js";
+} from "./check.ts";
+export type { Explanation } from "./explain.ts";
 export {
   HistoryError,
   type Operation,
-} from "./operation.js";
-export { checkPresence, type PresenceReport } from "./presence.js";
+} from "./operation.ts";
+export { checkPresence, type PresenceReport } from "./presence.ts";
 export {
   HistoryRecorder,
   monotonicTimestamps,
-} from "./recorder.js";
+} from "./recorder.ts";

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { checkPresence } from "./index.js";
+import { checkPresence } from "./index.ts";
 
 describe("checkPresence", () => {
   it("LN-15 passes with each acknowledged element once and some unknown ones", () => {

@@ -1,5 +1,5 @@
-import { ABSENT, type Guarded, NONE, toGuarded } from "./guarded.js";
-import type { Operation, Value } from "./operation.js";
+import { ABSENT, type Guarded, NONE, toGuarded } from "./guarded.ts";
+import type { Operation, Value } from "./operation.ts";
 
 /** A value that exactly one operation writes, with the time span of that write and its readers. */
 export interface Block {

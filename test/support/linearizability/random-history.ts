@@ -1,5 +1,5 @@
-import type { SeededRandom } from "../../../pkg/simulation/seeded-random.js";
-import type { Expectation, Operation, Value } from "./operation.js";
+import type { SeededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import type { Expectation, Operation, Value } from "./operation.ts";
 
 export interface RandomHistoryOptions {
   readonly operations: number;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { VirtualTime } from "../../../pkg/simulation/virtual-time.js";
-import { checkLinearizability, HistoryRecorder, monotonicTimestamps } from "./index.js";
+import { VirtualTime } from "../../../pkg/simulation/virtual-time.ts";
+import { checkLinearizability, HistoryRecorder, monotonicTimestamps } from "./index.ts";
 
 describe("HistoryRecorder", () => {
   it("records invocations and responses in one order", () => {

@@ -1,5 +1,5 @@
-import { invariant } from "../../../pkg/base/index.js";
-import type { Clock } from "../../../pkg/runtime/index.js";
+import { invariant } from "../../../pkg/base/index.ts";
+import type { Clock } from "../../../pkg/runtime/index.ts";
 import type {
   CompareAndSet,
   Delete,
@@ -8,7 +8,7 @@ import type {
   Read,
   Value,
   Write,
-} from "./operation.js";
+} from "./operation.ts";
 
 /** A source of non-decreasing integer timestamps. */
 export type TimestampSource = () => number;

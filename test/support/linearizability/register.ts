@@ -1,4 +1,4 @@
-import { ABSENT, type Guarded, NONE } from "./guarded.js";
+import { ABSENT, type Guarded, NONE } from "./guarded.ts";
 
 /** The state of a register, as far as the responses determine it. Immutable. */
 export interface RegisterState {

@@ -1,7 +1,7 @@
-import { invariant } from "../../../pkg/base/index.js";
-import { ABSENT, type Guarded, NONE } from "./guarded.js";
-import type { Problem } from "./problem.js";
-import { INITIAL_STATE, type RegisterState, step } from "./register.js";
+import { invariant } from "../../../pkg/base/index.ts";
+import { ABSENT, type Guarded, NONE } from "./guarded.ts";
+import type { Problem } from "./problem.ts";
+import { INITIAL_STATE, type RegisterState, step } from "./register.ts";
 
 export interface SearchLimits {
   /** Maximum search steps. A step examines one pending operation. */

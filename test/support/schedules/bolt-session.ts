@@ -6,7 +6,7 @@ import {
   type Result,
   rowsResult,
   type Step,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 /** Runs one transaction over Bolt, without bookmarks and without the driver's retries. */
 export class BoltSession {

@@ -1,8 +1,8 @@
-import type { ClusterDatabase } from "./cluster-database.js";
-import { hasAvoidableAbort, judge, type Verdict } from "./judge.js";
-import { runSchedule } from "./runner.js";
-import type { Database, History, Schedule } from "./schedule.js";
-import { within } from "./wait.js";
+import type { ClusterDatabase } from "./cluster-database.ts";
+import { hasAvoidableAbort, judge, type Verdict } from "./judge.ts";
+import { runSchedule } from "./runner.ts";
+import type { Database, History, Schedule } from "./schedule.ts";
+import { within } from "./wait.ts";
 
 /** Detects a server that never responds. It exceeds the server's own lock timeout of 30 s. */
 const HANG_MS = 180_000;

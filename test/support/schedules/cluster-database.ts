@@ -1,8 +1,8 @@
 import neo4j, { type Driver } from "neo4j-driver";
-import { httpRequest } from "../../harness/http-request.js";
-import { BoltSession } from "./bolt-session.js";
-import { type Mode, ScheduleCluster } from "./cluster.js";
-import { CYPHER_SCHEMA } from "./cypher-graph.js";
+import { httpRequest } from "../../harness/http-request.ts";
+import { BoltSession } from "./bolt-session.ts";
+import { type Mode, ScheduleCluster } from "./cluster.ts";
+import { CYPHER_SCHEMA } from "./cypher-graph.ts";
 import {
   CONSTRAINT_VIOLATION,
   type Command,
@@ -14,10 +14,10 @@ import {
   type Result,
   type Schedule,
   type Step,
-} from "./schedule.js";
-import { SQL_SCHEMA } from "./sql-families.js";
-import { SqlSession } from "./sql-session.js";
-import { within } from "./wait.js";
+} from "./schedule.ts";
+import { SQL_SCHEMA } from "./sql-families.ts";
+import { SqlSession } from "./sql-session.ts";
+import { within } from "./wait.ts";
 
 /**
  * How long the runner waits for a response before it sends the next step: briefly if the statement

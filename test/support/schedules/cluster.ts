@@ -1,11 +1,11 @@
 import { mkdtempSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import type { LocalCluster } from "../../../cmd/testing/launcher/index.js";
-import { HaPair } from "../../harness/ha-pair.js";
-import { httpRequest } from "../../harness/http-request.js";
-import { RaftCluster } from "../../harness/raft-cluster.js";
-import { until } from "../../harness/until.js";
+import type { LocalCluster } from "../../../cmd/testing/launcher/index.ts";
+import { HaPair } from "../../harness/ha-pair.ts";
+import { httpRequest } from "../../harness/http-request.ts";
+import { RaftCluster } from "../../harness/raft-cluster.ts";
+import { until } from "../../harness/until.ts";
 
 export const MODES = ["raft", "pair"] as const;
 export type Mode = (typeof MODES)[number];
@@ -28,11 +28,15 @@ const PAIR = {
 
 /** Three Raft voters, or a `sync` pair with a witness. */
 export class ScheduleCluster {
-  private constructor(
-    readonly mode: Mode,
-    private readonly processes: LocalCluster,
-    private readonly ids: readonly string[],
-  ) {}
+  readonly mode: Mode;
+  private readonly processes: LocalCluster;
+  private readonly ids: readonly string[];
+
+  private constructor(mode: Mode, processes: LocalCluster, ids: readonly string[]) {
+    this.mode = mode;
+    this.processes = processes;
+    this.ids = ids;
+  }
 
   /** @param program - a server to run instead of this build's */
   static async start(mode: Mode, program?: string): Promise<ScheduleCluster> {

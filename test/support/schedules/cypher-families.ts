@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
 import {
   batch,
   ITEMS,
@@ -8,10 +8,10 @@ import {
   read,
   setItem,
   write,
-} from "./cypher-graph.js";
-import { bit, type Family, key, several } from "./family.js";
-import type { ModelView } from "./lock-model.js";
-import { CONSTRAINT_VIOLATION, type Step } from "./schedule.js";
+} from "./cypher-graph.ts";
+import { bit, type Family, key, several } from "./family.ts";
+import type { ModelView } from "./lock-model.ts";
+import { CONSTRAINT_VIOLATION, type Step } from "./schedule.ts";
 
 function propertyStatement(random: SeededRandom): Step {
   const [k, x, y] = [key(random), bit(random), bit(random)];

@@ -3,10 +3,10 @@
  * same for `h2` and `i2`. In the lock model, item 1 has the lock `i1` and the keys `i1.x` and `i1.y`.
  */
 
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import { bit } from "./family.js";
-import type { ModelStatement, ModelView } from "./lock-model.js";
-import type { Command, Step } from "./schedule.js";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import { bit } from "./family.ts";
+import type { ModelStatement, ModelView } from "./lock-model.ts";
+import type { Command, Step } from "./schedule.ts";
 
 export const CYPHER_SCHEMA = ["CREATE CONSTRAINT FOR (n:Key) REQUIRE n.k IS UNIQUE"];
 

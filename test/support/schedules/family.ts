@@ -1,5 +1,5 @@
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import type { Level, Step } from "./schedule.js";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import type { Level, Step } from "./schedule.ts";
 
 /** A class of schedules whose transactions compete for the same data. */
 export interface Family {

@@ -1,6 +1,6 @@
-import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.js";
-import { CYPHER_FAMILIES } from "./cypher-families.js";
-import type { Family } from "./family.js";
+import { type SeededRandom, seededRandom } from "../../../pkg/simulation/index.ts";
+import { CYPHER_FAMILIES } from "./cypher-families.ts";
+import type { Family } from "./family.ts";
 import {
   BEGIN,
   COMMIT,
@@ -12,8 +12,8 @@ import {
   type Step,
   type Topology,
   type Transaction,
-} from "./schedule.js";
-import { SQL_FAMILIES } from "./sql-families.js";
+} from "./schedule.ts";
+import { SQL_FAMILIES } from "./sql-families.ts";
 
 export function familiesOf(language: Language, topology: Topology): readonly Family[] {
   const families = language === "sql" ? SQL_FAMILIES : CYPHER_FAMILIES;

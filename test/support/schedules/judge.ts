@@ -16,8 +16,8 @@ import {
   serialOrders,
   significantCalls,
   treatmentsOf,
-} from "./replays.js";
-import { runSchedule } from "./runner.js";
+} from "./replays.ts";
+import { runSchedule } from "./runner.ts";
 import {
   type Call,
   type Database,
@@ -25,7 +25,7 @@ import {
   type History,
   ROLLBACK,
   type Schedule,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 const REPLAYS_MAX = 5_000;
 
@@ -83,17 +83,20 @@ function firstConflict(history: History, replayed: History): number {
 const isAborted = ({ result }: Call) => result.status === "aborted";
 
 class Search {
+  readonly schedule: Schedule;
+  readonly history: History;
+  readonly reference: Database;
   replays = 0;
   /** The reference aborted a transaction in some replay. */
   hasAborted = false;
   /** Prefixes of replays that gave a different result. No replay that starts with one can match. */
   readonly #refuted = new Set<string>();
 
-  constructor(
-    readonly schedule: Schedule,
-    readonly history: History,
-    readonly reference: Database,
-  ) {}
+  constructor(schedule: Schedule, history: History, reference: Database) {
+    this.schedule = schedule;
+    this.history = history;
+    this.reference = reference;
+  }
 
   async explains(replay: readonly ReplayStep[]): Promise<boolean> {
     if (prefixKeys(replay).some((key) => this.#refuted.has(key))) return false;

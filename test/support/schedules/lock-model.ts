@@ -17,7 +17,7 @@ import {
   rowsResult,
   type Schedule,
   type Step,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 export interface ModelView {
   get(key: string): number | undefined;

@@ -1,14 +1,14 @@
 /** `npm run schedules`. Exits with 1 if a schedule is wrong or undecided, and with 64 on bad usage. */
 
-import { PostgresProcess } from "../../harness/peers/postgres-process.js";
-import { type Checked, checkSchedule } from "./check.js";
-import type { Mode } from "./cluster.js";
-import { ClusterDatabase } from "./cluster-database.js";
-import { LockModel } from "./lock-model.js";
-import { type Options, parseOptions, selectSchedules, USAGE } from "./options.js";
-import { PostgresDatabase } from "./postgres-database.js";
-import { countsTable, describeHistory } from "./report.js";
-import type { Database, Schedule } from "./schedule.js";
+import { PostgresProcess } from "../../harness/peers/postgres-process.ts";
+import { type Checked, checkSchedule } from "./check.ts";
+import type { Mode } from "./cluster.ts";
+import { ClusterDatabase } from "./cluster-database.ts";
+import { LockModel } from "./lock-model.ts";
+import { type Options, parseOptions, selectSchedules, USAGE } from "./options.ts";
+import { PostgresDatabase } from "./postgres-database.ts";
+import { countsTable, describeHistory } from "./report.ts";
+import type { Database, Schedule } from "./schedule.ts";
 
 const print = (text: string) => process.stdout.write(`${text}\n`);
 

@@ -1,7 +1,7 @@
 import { parseArgs } from "node:util";
-import { MODES } from "./cluster.js";
-import { familiesOf, generateSchedule } from "./generate.js";
-import { LANGUAGES, type Language, type Schedule, TOPOLOGIES, type Topology } from "./schedule.js";
+import { MODES } from "./cluster.ts";
+import { familiesOf, generateSchedule } from "./generate.ts";
+import { LANGUAGES, type Language, type Schedule, TOPOLOGIES, type Topology } from "./schedule.ts";
 
 export const USAGE = `usage: npm run schedules -- [options]
   --seed N        the first seed (default 1)

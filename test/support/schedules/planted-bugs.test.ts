@@ -1,8 +1,8 @@
 import { readFileSync } from "node:fs";
 import path from "node:path";
 import { expect, it } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
-import { BUGS } from "./planted-bugs.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { BUGS } from "./planted-bugs.ts";
 
 it.each(BUGS)("each edit matches the sources exactly once: $name", ({ edits }) => {
   for (const [file, text] of edits)

@@ -1,6 +1,6 @@
 /** Edits of the transaction layer's sources that the schedule checker must detect. */
 
-import type { Language, Topology } from "./schedule.js";
+import type { Language, Topology } from "./schedule.ts";
 
 export interface Bug {
   readonly name: string;
@@ -46,8 +46,8 @@ export const BUGS: readonly Bug[] = [
       ],
       [
         "pkg/database/txn/manager.ts",
-        'import { Registry } from "./registry.js";',
-        'import { Registry } from "./registry.js"; import { localLockService } from "../../../test/support/local-locks.js";',
+        'import { Registry } from "./registry.ts";',
+        'import { Registry } from "./registry.ts"; import { localLockService } from "../../../test/support/local-locks.ts";',
       ],
     ],
   },

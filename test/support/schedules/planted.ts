@@ -1,7 +1,7 @@
 /** Scripted histories and faulty databases, for testing the judge itself. */
 
-import { judge } from "./judge.js";
-import { runSchedule } from "./runner.js";
+import { judge } from "./judge.ts";
+import { runSchedule } from "./runner.ts";
 import {
   BEGIN,
   type Call,
@@ -12,7 +12,7 @@ import {
   type Result,
   type Schedule,
   type Step,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 /** A transaction, its step and the result. A string is the value of a successful result. */
 type Line = readonly [number, Step, (Result | string)?] | typeof LEADER_CHANGE;

@@ -5,10 +5,10 @@ import {
   type Result,
   type Schedule,
   type Step,
-} from "./schedule.js";
-import { FLAG_TABLE, SQL_SCHEMA } from "./sql-families.js";
-import { SqlSession } from "./sql-session.js";
-import { within } from "./wait.js";
+} from "./schedule.ts";
+import { FLAG_TABLE, SQL_SCHEMA } from "./sql-families.ts";
+import { SqlSession } from "./sql-session.ts";
+import { within } from "./wait.ts";
 
 /** Three transactions, each with a second attempt. */
 const SESSIONS = 6;
@@ -28,11 +28,19 @@ const SETTINGS = [
 
 /** The reference for SQL: a database on a real PostgreSQL server. */
 export class PostgresDatabase implements Database {
+  private readonly observer: SqlSession;
+  private readonly sessions: readonly SqlSession[];
+  private readonly pids: readonly number[];
+
   private constructor(
-    private readonly observer: SqlSession,
-    private readonly sessions: readonly SqlSession[],
-    private readonly pids: readonly number[],
-  ) {}
+    observer: SqlSession,
+    sessions: readonly SqlSession[],
+    pids: readonly number[],
+  ) {
+    this.observer = observer;
+    this.sessions = sessions;
+    this.pids = pids;
+  }
 
   static async create(port: number, name: string): Promise<PostgresDatabase> {
     const administrator = await SqlSession.open(port, "postgres");

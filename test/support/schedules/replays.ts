@@ -9,7 +9,7 @@ import {
   ROLLBACK,
   type Schedule,
   type Step,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 export interface ReplayStep {
   readonly session: number;

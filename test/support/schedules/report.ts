@@ -1,5 +1,5 @@
-import type { Checked } from "./check.js";
-import type { Call, History, Result, Schedule } from "./schedule.js";
+import type { Checked } from "./check.ts";
+import type { Call, History, Result, Schedule } from "./schedule.ts";
 
 const NAMES = "ABC";
 

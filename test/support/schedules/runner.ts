@@ -6,7 +6,7 @@ import {
   type PendingCall,
   type Schedule,
   type Step,
-} from "./schedule.js";
+} from "./schedule.ts";
 
 /**
  * Sends the steps of a schedule in order. While a statement waits for a lock, the later steps of

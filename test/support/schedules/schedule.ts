@@ -5,7 +5,7 @@
  * model for Cypher, gives the same outcome in an order that the history allows.
  */
 
-import type { ModelStatement } from "./lock-model.js";
+import type { ModelStatement } from "./lock-model.ts";
 
 export const LANGUAGES = ["sql", "cypher"] as const;
 export const TOPOLOGIES = ["one-node", "two-nodes", "http", "leader-change"] as const;

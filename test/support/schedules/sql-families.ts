@@ -1,6 +1,6 @@
-import type { SeededRandom } from "../../../pkg/simulation/index.js";
-import { bit, type Family, key, several } from "./family.js";
-import type { Step } from "./schedule.js";
+import type { SeededRandom } from "../../../pkg/simulation/index.ts";
+import { bit, type Family, key, several } from "./family.ts";
+import type { Step } from "./schedule.ts";
 
 export const SQL_SCHEMA = [
   "CREATE TABLE item (id int PRIMARY KEY, v int NOT NULL)",

@@ -1,5 +1,5 @@
 import pg from "pg";
-import { DEADLOCK, type Level, OK, type Result, rowsResult, type Step } from "./schedule.js";
+import { DEADLOCK, type Level, OK, type Result, rowsResult, type Step } from "./schedule.ts";
 
 /** A connection to PostgreSQL or to a node, which runs one transaction at a time. */
 export class SqlSession {

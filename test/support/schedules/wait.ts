@@ -1,4 +1,4 @@
-import { systemTimers } from "../../../pkg/runtime/node/index.js";
+import { systemTimers } from "../../../pkg/runtime/node/index.ts";
 
 /** @returns whether the promise was fulfilled in time */
 export async function within(limitMs: number, promise: Promise<unknown>): Promise<boolean> {

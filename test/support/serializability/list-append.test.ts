@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { checkListAppend, type ListOperation, type ListTransaction } from "./list-append.js";
+import { checkListAppend, type ListOperation, type ListTransaction } from "./list-append.ts";
 
 const [X, Y, Z] = [0, 1, 2];
 const append = (key: number, value: number): ListOperation => ({ kind: "append", key, value });

@@ -1,21 +1,21 @@
 import { Duplex } from "node:stream";
 import type { DatabaseError, ReadyForQueryMessage } from "pg-protocol/dist/messages.js";
-import type { NodeId } from "../../../pkg/base/index.js";
-import { PostgresConnection } from "../../../pkg/database/frontend/postgres/connection.js";
+import type { NodeId } from "../../../pkg/base/index.ts";
+import { PostgresConnection } from "../../../pkg/database/frontend/postgres/connection.ts";
 import {
   POSTGRES_LIMITS,
   type PostgresLimits,
-} from "../../../pkg/database/frontend/postgres/limits.js";
-import { type AuthenticationPolicy, Authenticator } from "../../../pkg/database/service/index.js";
-import type { Sql } from "../../../pkg/database/session/sql/index.js";
-import type { SqlSessionDeps } from "../../../pkg/database/session/sql/session-context.js";
-import type { SqlHost } from "../../../pkg/database/session/sql/sql-host.js";
-import { SqlSession } from "../../../pkg/database/session/sql/sql-session.js";
-import type { SqlPlace } from "../../../pkg/database/session/sql/sql-threads.js";
-import { StatementCache } from "../../../pkg/database/session/sql/statements.js";
-import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
-import type { SqlFixture } from "./sql-fixture.js";
+} from "../../../pkg/database/frontend/postgres/limits.ts";
+import { type AuthenticationPolicy, Authenticator } from "../../../pkg/database/service/index.ts";
+import type { Sql } from "../../../pkg/database/session/sql/index.ts";
+import type { SqlSessionDeps } from "../../../pkg/database/session/sql/session-context.ts";
+import type { SqlHost } from "../../../pkg/database/session/sql/sql-host.ts";
+import { SqlSession } from "../../../pkg/database/session/sql/sql-session.ts";
+import type { SqlPlace } from "../../../pkg/database/session/sql/sql-threads.ts";
+import { StatementCache } from "../../../pkg/database/session/sql/statements.ts";
+import { systemRandom, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { type DecodedMessage, ResponseDecoder } from "./response-decoder.ts";
+import type { SqlFixture } from "./sql-fixture.ts";
 
 /**
  * Builds a frontend message from its type byte and null-terminated strings, 32-bit integers or raw

@@ -1,7 +1,7 @@
 import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import type { RowSource } from "../../../pkg/database/sql/dml/write-set.js";
+import type { RowSource } from "../../../pkg/database/sql/dml/write-set.ts";
 import {
   type ActivityRow,
   aggregateFunctions,
@@ -32,16 +32,16 @@ import {
   viewRelation,
   type WriteSet,
   WriteSetBuilder,
-} from "../../../pkg/database/sql/index.js";
-import type { ApplyResult } from "../../../pkg/replication/ports/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
+} from "../../../pkg/database/sql/index.ts";
+import type { ApplyResult } from "../../../pkg/replication/ports/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
 import {
   encodeRows,
   openSqliteStorage,
   SqlReader,
   STORAGE_LIMITS,
-} from "../../../pkg/storage/index.js";
-import { Entries } from "../../contract/entries.js";
+} from "../../../pkg/storage/index.ts";
+import { Entries } from "../../contract/entries.ts";
 
 type Parameters = Readonly<Record<string, Cell>>;
 type Storage = Awaited<ReturnType<typeof openSqliteStorage>>;

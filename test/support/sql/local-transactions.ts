@@ -1,14 +1,14 @@
-import { type JsonValue, NO_POSITION, toLogIndex } from "../../../pkg/base/index.js";
-import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.js";
-import { verdictError } from "../../../pkg/database/txn/coordinator/leader-gate.js";
-import { WriteHistory } from "../../../pkg/database/txn/coordinator/write-history.js";
-import { STORAGE_COMMAND_RULES, TransactionManager } from "../../../pkg/database/txn/index.js";
-import type { CommitClaim, CoordinatorRequest } from "../../../pkg/database/txn/protocol.js";
-import type { ReadLevel, Receipt } from "../../../pkg/replication/index.js";
-import type { Entry } from "../../../pkg/replication/ports/index.js";
-import { noMetrics, silentLogger } from "../../../pkg/runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import type { SqliteStorage } from "../../../pkg/storage/index.js";
+import { type JsonValue, NO_POSITION, toLogIndex } from "../../../pkg/base/index.ts";
+import { Coordinator } from "../../../pkg/database/txn/coordinator/coordinator.ts";
+import { verdictError } from "../../../pkg/database/txn/coordinator/leader-gate.ts";
+import { WriteHistory } from "../../../pkg/database/txn/coordinator/write-history.ts";
+import { STORAGE_COMMAND_RULES, TransactionManager } from "../../../pkg/database/txn/index.ts";
+import type { CommitClaim, CoordinatorRequest } from "../../../pkg/database/txn/protocol.ts";
+import type { ReadLevel, Receipt } from "../../../pkg/replication/index.ts";
+import type { Entry } from "../../../pkg/replication/ports/index.ts";
+import { noMetrics, silentLogger } from "../../../pkg/runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import type { SqliteStorage } from "../../../pkg/storage/index.ts";
 
 /**
  * The transaction layer of a standalone node whose log is an array.

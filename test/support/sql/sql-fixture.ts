@@ -3,14 +3,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { DataRowMessage } from "pg-protocol/dist/messages.js";
 import { Parser } from "pg-protocol/dist/parser.js";
-import { SERVICE_LIMITS } from "../../../pkg/admin/limits.js";
-import type { QueryMemory } from "../../../pkg/base/index.js";
-import { ChangeFeed } from "../../../pkg/database/service/change-feed.js";
-import { CONVERSION_STATEMENT } from "../../../pkg/database/session/migrations/numeric-conversion.js";
-import { fromFailure, unwrap } from "../../../pkg/database/session/sql/errors.js";
-import { InlineHost } from "../../../pkg/database/session/sql/inline-host.js";
-import { NoticeFeed } from "../../../pkg/database/session/sql/notice-feed.js";
-import { reservation } from "../../../pkg/database/session/sql/numbers.js";
+import { SERVICE_LIMITS } from "../../../pkg/admin/limits.ts";
+import type { QueryMemory } from "../../../pkg/base/index.ts";
+import { ChangeFeed } from "../../../pkg/database/service/change-feed.ts";
+import { CONVERSION_STATEMENT } from "../../../pkg/database/session/migrations/numeric-conversion.ts";
+import { fromFailure, unwrap } from "../../../pkg/database/session/sql/errors.ts";
+import { InlineHost } from "../../../pkg/database/session/sql/inline-host.ts";
+import { NoticeFeed } from "../../../pkg/database/session/sql/notice-feed.ts";
+import { reservation } from "../../../pkg/database/session/sql/numbers.ts";
 import type {
   OpenRequest,
   SequenceNeed,
@@ -19,22 +19,22 @@ import type {
   SqlStatement,
   SqlWriting,
   WriteRequest,
-} from "../../../pkg/database/session/sql/protocol.js";
-import { SqlHost } from "../../../pkg/database/session/sql/sql-host.js";
-import type { SqlHostParts } from "../../../pkg/database/session/sql/view.js";
-import { typeInfo, typeOfOid } from "../../../pkg/database/sql/index.js";
-import { type Receipt, ReplicationError } from "../../../pkg/replication/index.js";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.js";
-import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.js";
+} from "../../../pkg/database/session/sql/protocol.ts";
+import { SqlHost } from "../../../pkg/database/session/sql/sql-host.ts";
+import type { SqlHostParts } from "../../../pkg/database/session/sql/view.ts";
+import { typeInfo, typeOfOid } from "../../../pkg/database/sql/index.ts";
+import { type Receipt, ReplicationError } from "../../../pkg/replication/index.ts";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../pkg/runtime/node/index.ts";
+import { LEVEL_NEWEST } from "../../../pkg/storage/apply/format-level.ts";
 import {
   encodeRows,
   type Operation,
   openSqliteStorage,
   type RowCommand,
-} from "../../../pkg/storage/index.js";
-import { Entries } from "../../contract/entries.js";
-import { localTransactions } from "./local-transactions.js";
+} from "../../../pkg/storage/index.ts";
+import { Entries } from "../../contract/entries.ts";
+import { localTransactions } from "./local-transactions.ts";
 
 /** 2024-05-06 07:08:09 */
 const NOW_MS = Date.UTC(2024, 4, 6, 7, 8, 9);

@@ -1,4 +1,4 @@
-import { seededChoice } from "./engine-fixture.js";
+import { seededChoice } from "./engine-fixture.ts";
 
 /** Zones whose rules since 1980 are the same in all recent releases of the time zone database. */
 const ZONES = `UTC Europe/Berlin America/New_York Australia/Lord_Howe Asia/Kolkata Europe/London

@@ -1,7 +1,7 @@
 import type { DatabaseError } from "pg-protocol/dist/messages.js";
-import type { AuthenticationPolicy } from "../../../pkg/database/service/index.js";
-import { type DecodedMessage, openAuthenticated, settle } from "./bare-connection.js";
-import type { SqlFixture } from "./sql-fixture.js";
+import type { AuthenticationPolicy } from "../../../pkg/database/service/index.ts";
+import { type DecodedMessage, openAuthenticated, settle } from "./bare-connection.ts";
+import type { SqlFixture } from "./sql-fixture.ts";
 
 let lastProcessId = 100;
 

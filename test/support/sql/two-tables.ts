@@ -1,5 +1,5 @@
-import { seededRandom } from "../../../pkg/simulation/seeded-random.js";
-import type { Operation } from "../../../pkg/storage/index.js";
+import { seededRandom } from "../../../pkg/simulation/seeded-random.ts";
+import type { Operation } from "../../../pkg/storage/index.ts";
 
 const random = seededRandom("two tables");
 const NAMES = ["ann", "Bob", "cid", "ä", "", "Ann b"];

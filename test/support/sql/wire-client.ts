@@ -1,9 +1,9 @@
 import { readFileSync, writeFileSync } from "node:fs";
 import { connect } from "node:net";
 import type { DatabaseError } from "pg-protocol/dist/messages.js";
-import { messageOf, openBareConnection, requests, settle } from "./bare-connection.js";
-import { type DecodedMessage, ResponseDecoder } from "./response-decoder.js";
-import type { SqlFixture } from "./sql-fixture.js";
+import { messageOf, openBareConnection, requests, settle } from "./bare-connection.ts";
+import { type DecodedMessage, ResponseDecoder } from "./response-decoder.ts";
+import type { SqlFixture } from "./sql-fixture.ts";
 
 /** A connection to the product or to PostgreSQL, at the level of protocol messages. */
 interface Wire {

@@ -2,13 +2,13 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
-import type { SqliteHandle, SqliteOptions } from "../../../pkg/api/sqlite.js";
-import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.js";
-import { bundleUrl } from "../../harness/nornicd.js";
+import type { SqliteHandle, SqliteOptions } from "../../../pkg/api/sqlite.ts";
+import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
 
 export const BUILT = new URL(".", bundleUrl("sqlite"));
 
-export const sqlite: typeof import("../../../pkg/api/sqlite.js") = await import(
+export const sqlite: typeof import("../../../pkg/api/sqlite.ts") = await import(
   new URL("sqlite.js", BUILT).href
 );
 

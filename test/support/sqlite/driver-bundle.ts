@@ -1,14 +1,14 @@
 /** Bundled beside the threads' programs, so that one process can run the drivers on several nodes. */
 
 import { createRequire } from "node:module";
-import type { Environment } from "../../../pkg/config/index.js";
-import type { Logger } from "../../../pkg/runtime/index.js";
-import { checkDefinition } from "../../../pkg/sqlite/api/definition.js";
-import { betterSqlite3Module } from "../../../pkg/sqlite/drivers/better-sqlite3/module.js";
-import { sqlite3Module } from "../../../pkg/sqlite/drivers/sqlite3/module.js";
-import { loadSettings } from "../../../pkg/wiring/settings/load-settings.js";
-import { fileSettings } from "../../../pkg/wiring/sqlite/file-settings.js";
-import { startDriverNode } from "../../../pkg/wiring/sqlite/thread/start-driver-node.js";
+import type { Environment } from "../../../pkg/config/index.ts";
+import type { Logger } from "../../../pkg/runtime/index.ts";
+import { checkDefinition } from "../../../pkg/sqlite/api/definition.ts";
+import { betterSqlite3Module } from "../../../pkg/sqlite/drivers/better-sqlite3/module.ts";
+import { sqlite3Module } from "../../../pkg/sqlite/drivers/sqlite3/module.ts";
+import { loadSettings } from "../../../pkg/wiring/settings/load-settings.ts";
+import { fileSettings } from "../../../pkg/wiring/sqlite/file-settings.ts";
+import { startDriverNode } from "../../../pkg/wiring/sqlite/thread/start-driver-node.ts";
 
 /** @param realSqlite3 - the directory of that package */
 export function startDrivers(

@@ -2,7 +2,7 @@
 
 import * as fc from "fast-check";
 import { expect } from "vitest";
-import { scaled } from "../lane-sampling.js";
+import { scaled } from "../lane-sampling.ts";
 
 export const SEED = Number(process.env.SIM_SEED ?? 1);
 

@@ -4,12 +4,12 @@ import {
   type EmbeddedMode,
   type Environment,
   recordingLogger,
-} from "../../harness/embedded-cluster.js";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
-import { SqliteProcess } from "./node-process.js";
+} from "../../harness/embedded-cluster.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3 } from "../../harness/prerequisites.ts";
+import { SqliteProcess } from "./node-process.ts";
 
-export const { startDrivers }: typeof import("./driver-bundle.js") = await import(
+export const { startDrivers }: typeof import("./driver-bundle.ts") = await import(
   bundleUrl("own-sqlite-drivers")
 );
 

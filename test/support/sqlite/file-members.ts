@@ -4,12 +4,12 @@ import fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished } from "vitest";
-import { FileMember } from "../../../pkg/files/thread/member.js";
-import { LEVEL_FLOOR } from "../../../pkg/replication/ports/format-level.js";
-import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
-import { Entries } from "../../contract/entries.js";
-import { scratchDirectory } from "./cluster.js";
-import { command, Replica } from "./replica.js";
+import { FileMember } from "../../../pkg/files/thread/member.ts";
+import { LEVEL_FLOOR } from "../../../pkg/replication/ports/format-level.ts";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.ts";
+import { Entries } from "../../contract/entries.ts";
+import { scratchDirectory } from "./cluster.ts";
+import { command, Replica } from "./replica.ts";
 
 export class FileLog {
   readonly replica = new Replica();
@@ -45,6 +45,8 @@ export class FileLog {
 }
 
 export class Disk {
+  log: FileLog;
+  readonly settings;
   readonly directory = fs.realpathSync(scratchDirectory());
   member: FileMember | undefined;
   /** Why its instances were ended. */
@@ -59,11 +61,9 @@ export class Disk {
   suspensions = 0;
   isLeader = false;
 
-  constructor(
-    public log: FileLog,
-    files: Readonly<Record<string, string>> = {},
-    readonly settings = {},
-  ) {
+  constructor(log: FileLog, files: Readonly<Record<string, string>> = {}, settings = {}) {
+    this.log = log;
+    this.settings = settings;
     for (const [name, text] of Object.entries(files)) this.write(name, text);
     onTestFinished(() => this.stop());
   }

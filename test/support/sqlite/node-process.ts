@@ -3,10 +3,10 @@ import { once } from "node:events";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { onTestFinished } from "vitest";
-import type { SqliteDefinition } from "../../../pkg/api/sqlite.js";
-import type { Environment, LogLine } from "../../harness/embedded-cluster.js";
-import { bundleUrl } from "../../harness/nornicd.js";
-import { until } from "../../harness/until.js";
+import type { SqliteDefinition } from "../../../pkg/api/sqlite.ts";
+import type { Environment, LogLine } from "../../harness/embedded-cluster.ts";
+import { bundleUrl } from "../../harness/nornicd.ts";
+import { until } from "../../harness/until.ts";
 
 const PROGRAM = new URL("../../harness/workloads/sqlite-node.mjs", import.meta.url);
 

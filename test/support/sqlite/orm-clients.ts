@@ -5,11 +5,11 @@ import { once } from "node:events";
 import { copyFileSync, mkdirSync, readFileSync, symlinkSync } from "node:fs";
 import path from "node:path";
 import { expect, onTestFinished } from "vitest";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
-import { scratchDirectory } from "./cluster.js";
-import { SqliteProcess } from "./node-process.js";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { ROOT } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3 } from "../../harness/prerequisites.ts";
+import { scratchDirectory } from "./cluster.ts";
+import { SqliteProcess } from "./node-process.ts";
 
 const PAGE = readFileSync(path.join(ROOT, "docs/guides/failover.md"), "utf8");
 const ROWS = (/^\| ORM \|.*?(?=\n\n)/ms.exec(PAGE) as string[])[0]

@@ -6,10 +6,10 @@ import * as fs from "node:fs";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { expect, onTestFinished } from "vitest";
-import { ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
-import { until } from "../../harness/until.js";
-import { scratchDirectory } from "./cluster.js";
+import { ROOT } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3 } from "../../harness/prerequisites.ts";
+import { until } from "../../harness/until.ts";
+import { scratchDirectory } from "./cluster.ts";
 
 export const PRELOAD = ["--import", "nornic-replication/register"];
 export const OPEN = `const db = require("better-sqlite3")("app.db"); db.exec("CREATE TABLE IF NOT EXISTS t (v)");`;

@@ -2,24 +2,24 @@ import { cpSync, mkdtempSync, rmSync } from "node:fs";
 import { writeFile } from "node:fs/promises";
 import { tmpdir } from "node:os";
 import path from "node:path";
-import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.js";
-import { silentLogger } from "../../../pkg/runtime/logger.js";
-import type { SqlStatement } from "../../../pkg/sqlite/api/types.js";
-import { libraryVersion } from "../../../pkg/sqlite/file/connection.js";
+import type { ApplyResult, Entry } from "../../../pkg/replication/ports/index.ts";
+import { silentLogger } from "../../../pkg/runtime/logger.ts";
+import type { SqlStatement } from "../../../pkg/sqlite/api/types.ts";
+import { libraryVersion } from "../../../pkg/sqlite/file/connection.ts";
 import {
   type CommandBody,
   commandHeader,
   encodeCommand,
   type PackedResult,
   SQLITE_COMMAND,
-} from "../../../pkg/sqlite/format/command.js";
-import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.js";
-import type { Slice } from "../../../pkg/sqlite/scan/checksums.js";
-import { Scanner } from "../../../pkg/sqlite/scan/scanner.js";
-import { parse } from "../../../pkg/sqlite/values.js";
-import type { WriterCallbacks } from "../../../pkg/sqlite/writer/callbacks.js";
-import { Writer } from "../../../pkg/sqlite/writer/writer.js";
-import type { PlainCommand } from "../../contract/entries.js";
+} from "../../../pkg/sqlite/format/command.ts";
+import { stoppedReplica } from "../../../pkg/sqlite/replica/stopped-replica.ts";
+import type { Slice } from "../../../pkg/sqlite/scan/checksums.ts";
+import { Scanner } from "../../../pkg/sqlite/scan/scanner.ts";
+import { parse } from "../../../pkg/sqlite/values.ts";
+import type { WriterCallbacks } from "../../../pkg/sqlite/writer/callbacks.ts";
+import { Writer } from "../../../pkg/sqlite/writer/writer.ts";
+import type { PlainCommand } from "../../contract/entries.ts";
 
 /** Builds commands as a node with that version of SQLite does. */
 export function commandsOf(sqliteVersion: string) {

@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeEach } from "vitest";
-import { silentLogger } from "../../../pkg/runtime/index.js";
-import { sqlite, type TestDatabase } from "./cluster.js";
+import { silentLogger } from "../../../pkg/runtime/index.ts";
+import { sqlite, type TestDatabase } from "./cluster.ts";
 
 /** Opens one node with a libSQL listener for a whole file. Each test finds the table `t (v)` empty. */
 export async function openSharedNode(): Promise<TestDatabase> {

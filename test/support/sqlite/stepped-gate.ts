@@ -1,13 +1,13 @@
-import { envelopeHead, envelopeTail } from "../../../pkg/replication/command-envelope.js";
-import type { CoreView } from "../../../pkg/replication/core/effects.js";
-import { ReplicationError } from "../../../pkg/replication/errors.js";
-import type { WriteResult } from "../../../pkg/replication/mode/tickets.js";
-import type { GatedWrite } from "../../../pkg/replication/mode/write-gate.js";
-import { encodeMarker } from "../../../pkg/replication/verification/wire.js";
-import { STALE } from "../../../pkg/sqlite/format/execution.js";
-import type { GateRequest, WriteClaim } from "../../../pkg/sqlite/format/gate-protocol.js";
-import { GATE_RULES } from "../../../pkg/sqlite/gate/core/rules.js";
-import { toleratesStall } from "../../../pkg/sqlite/gate/core/stall.js";
+import { envelopeHead, envelopeTail } from "../../../pkg/replication/command-envelope.ts";
+import type { CoreView } from "../../../pkg/replication/core/effects.ts";
+import { ReplicationError } from "../../../pkg/replication/errors.ts";
+import type { WriteResult } from "../../../pkg/replication/mode/tickets.ts";
+import type { GatedWrite } from "../../../pkg/replication/mode/write-gate.ts";
+import { encodeMarker } from "../../../pkg/replication/verification/wire.ts";
+import { STALE } from "../../../pkg/sqlite/format/execution.ts";
+import type { GateRequest, WriteClaim } from "../../../pkg/sqlite/format/gate-protocol.ts";
+import { GATE_RULES } from "../../../pkg/sqlite/gate/core/rules.ts";
+import { toleratesStall } from "../../../pkg/sqlite/gate/core/stall.ts";
 import {
   type ExecutedGroup,
   type Flight,
@@ -18,8 +18,8 @@ import {
   initialState,
   type Queued,
   type TimerName,
-} from "../../../pkg/sqlite/gate/core/state.js";
-import { stepGate } from "../../../pkg/sqlite/gate/core/step.js";
+} from "../../../pkg/sqlite/gate/core/state.ts";
+import { stepGate } from "../../../pkg/sqlite/gate/core/step.ts";
 
 type Marker = Parameters<typeof encodeMarker>[0];
 type NamedWrite = GatedWrite & { readonly name: string };

@@ -6,27 +6,28 @@ import path from "node:path";
 import { promisify } from "node:util";
 import { serialize } from "node:v8";
 import { expect } from "vitest";
-import { freePorts, loopback } from "../../../cmd/testing/launcher/index.js";
-import { clusterEnvironments } from "../../harness/embedded-cluster.js";
-import { LAUNCHER, ROOT } from "../../harness/nornicd.js";
-import { NODE_SQLITE3 } from "../../harness/prerequisites.js";
-import { Machine, POLLS, Program } from "../../harness/supervised.js";
-import { until } from "../../harness/until.js";
-import { run } from "../nornicctl.js";
-import { type DriverName, expectSameTrace, stepsOf } from "./driver-steps.js";
+import { freePorts, loopback } from "../../../cmd/testing/launcher/index.ts";
+import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
+import { LAUNCHER, ROOT } from "../../harness/nornicd.ts";
+import { NODE_SQLITE3 } from "../../harness/prerequisites.ts";
+import { Machine, POLLS, Program } from "../../harness/supervised.ts";
+import { until } from "../../harness/until.ts";
+import { run } from "../nornicctl.ts";
+import { type DriverName, expectSameTrace, stepsOf } from "./driver-steps.ts";
 
 const TRACES = path.join(ROOT, "test/harness/workloads/driver-traces.cjs");
 
 /** A member whose instance is a shell, so that each program that it starts belongs to the launch. */
 export class TracedMember {
+  readonly env: Record<string, string>;
+  readonly hasPipes: boolean;
   readonly machine: Machine;
   readonly #run: Program;
   #programs = 0;
 
-  constructor(
-    readonly env: Record<string, string>,
-    readonly hasPipes: boolean,
-  ) {
+  constructor(env: Record<string, string>, hasPipes: boolean) {
+    this.env = env;
+    this.hasPipes = hasPipes;
     this.machine = new Machine();
     symlinkSync(NODE_SQLITE3, this.machine.at("node_modules/sqlite3"));
     symlinkSync(path.join(ROOT, "node_modules/libsql"), this.machine.at("node_modules/libsql"));

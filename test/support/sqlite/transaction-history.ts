@@ -2,8 +2,8 @@
 
 import { setTimeout as sleep } from "node:timers/promises";
 import { expect } from "vitest";
-import type { SqlStatement } from "../../../pkg/api/sqlite.js";
-import { generateBatch, Oracle, SCHEMA, seeded } from "./workload.js";
+import type { SqlStatement } from "../../../pkg/api/sqlite.ts";
+import { generateBatch, Oracle, SCHEMA, seeded } from "./workload.ts";
 
 const JOURNAL = "CREATE TABLE journal (id)";
 export const HISTORY_MIGRATIONS = [SCHEMA, JOURNAL];

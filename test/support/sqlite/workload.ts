@@ -1,7 +1,7 @@
 /** Generated writes, and plain better-sqlite3 as the oracle for their results. */
 
 import Database from "better-sqlite3";
-import type { SqlParam, SqlStatement } from "../../../pkg/api/sqlite.js";
+import type { SqlParam, SqlStatement } from "../../../pkg/api/sqlite.ts";
 
 export const SCHEMA = `
   CREATE TABLE parent (id INTEGER PRIMARY KEY, name TEXT UNIQUE COLLATE NOCASE, n INT CHECK (n <> 13), v);

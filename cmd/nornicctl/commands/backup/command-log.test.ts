@@ -1,10 +1,10 @@
 import { expect, it } from "vitest";
-import { encodeCommand, HEADER_BYTES } from "../../../../pkg/sqlite/format/command.js";
-import { EXECUTED_COMMAND, encodeExecution } from "../../../../pkg/sqlite/format/execution.js";
-import { stringify } from "../../../../pkg/sqlite/values.js";
-import { splitTranscript } from "../../../../pkg/sqlite/writer/transcript-parts.js";
-import { SQLITE_KIND } from "../../../../pkg/wiring/kinds/sqlite.js";
-import { commandLog } from "./command-log.js";
+import { encodeCommand, HEADER_BYTES } from "../../../../pkg/sqlite/format/command.ts";
+import { EXECUTED_COMMAND, encodeExecution } from "../../../../pkg/sqlite/format/execution.ts";
+import { stringify } from "../../../../pkg/sqlite/values.ts";
+import { splitTranscript } from "../../../../pkg/sqlite/writer/transcript-parts.ts";
+import { SQLITE_KIND } from "../../../../pkg/wiring/kinds/sqlite.ts";
+import { commandLog } from "./command-log.ts";
 
 it("shows the statements of a function whose entries are in two segments", async () => {
   const data = encodeCommand(Buffer.alloc(HEADER_BYTES), ["call", "purge", null]);

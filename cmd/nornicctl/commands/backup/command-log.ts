@@ -1,15 +1,15 @@
 import { isUtf8 } from "node:buffer";
-import { commandOf } from "../../../../pkg/backup/entry-codec.js";
-import type { History, Repository } from "../../../../pkg/backup/index.js";
-import { readSegments, requireSegments } from "../../../../pkg/backup/recovery/plan.js";
-import { printable } from "../../../../pkg/base/printable.js";
-import { decodeEnvelope } from "../../../../pkg/replication/command-envelope.js";
-import type { CommandToSql } from "../../../../pkg/replication/ports/command-sql.js";
-import type { Entry } from "../../../../pkg/replication/ports/index.js";
-import { SQLITE_KIND } from "../../../../pkg/wiring/kinds/sqlite.js";
-import { EXIT } from "../../../exit-codes.js";
-import { usageError } from "../../failure.js";
-import { type CommandResult, table, timeText } from "../../output.js";
+import { commandOf } from "../../../../pkg/backup/entry-codec.ts";
+import type { History, Repository } from "../../../../pkg/backup/index.ts";
+import { readSegments, requireSegments } from "../../../../pkg/backup/recovery/plan.ts";
+import { printable } from "../../../../pkg/base/printable.ts";
+import { decodeEnvelope } from "../../../../pkg/replication/command-envelope.ts";
+import type { CommandToSql } from "../../../../pkg/replication/ports/command-sql.ts";
+import type { Entry } from "../../../../pkg/replication/ports/index.ts";
+import { SQLITE_KIND } from "../../../../pkg/wiring/kinds/sqlite.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { usageError } from "../../failure.ts";
+import { type CommandResult, table, timeText } from "../../output.ts";
 
 /** How much of a command is printed: the characters and lines of text, and the characters of JSON. */
 const OPAQUE = { lineChars: 100, lines: 1, jsonChars: 4_096 };

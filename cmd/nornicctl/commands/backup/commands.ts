@@ -1,12 +1,12 @@
 import { type Command, InvalidArgumentError, Option } from "commander";
-import type { Io } from "../../io.js";
-import type { Print } from "../../output.js";
-import type { LogOptions } from "./log.js";
-import type { BackupOptions } from "./open-backup.js";
-import type { ReplaceOptions } from "./replace.js";
-import type { RestoreOptions } from "./restore.js";
-import { parseTime } from "./time-argument.js";
-import type { VerifyOptions } from "./verify.js";
+import type { Io } from "../../io.ts";
+import type { Print } from "../../output.ts";
+import type { LogOptions } from "./log.ts";
+import type { BackupOptions } from "./open-backup.ts";
+import type { ReplaceOptions } from "./replace.ts";
+import type { RestoreOptions } from "./restore.ts";
+import { parseTime } from "./time-argument.ts";
+import type { VerifyOptions } from "./verify.ts";
 
 export interface CommandHelpers {
   readonly io: Io;
@@ -37,7 +37,7 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
   withLocation(backup.command("list"))
     .description("shows the histories and snapshots, and the range that each can restore")
     .action(async (options: BackupOptions) =>
-      print(await (await import("./list.js")).backupList(options, io)),
+      print(await (await import("./list.ts")).backupList(options, io)),
     );
   withHistory(backup.command("log"))
     .description("lists transactions with their position, time and the records that they affected")
@@ -46,25 +46,25 @@ export function addBackupCommands(program: Command, helpers: CommandHelpers): vo
     .option("--min-deleted <records>", "only transactions that deleted at least as many", count)
     .option("--limit <transactions>", "show only the latest ones", count, 100)
     .action(async (options: LogOptions) =>
-      print(await (await import("./log.js")).backupLog(options, io)),
+      print(await (await import("./log.ts")).backupLog(options, io)),
     );
   withLocation(backup.command("replace"))
     .description("makes the data of a node that the backup refuses its current history")
     .requiredOption("--with <id>", "the id that nornicctl status, or the refused start, shows")
     .action(async (options: ReplaceOptions) =>
-      print(await (await import("./replace.js")).backupReplace(options, io)),
+      print(await (await import("./replace.ts")).backupReplace(options, io)),
     );
   withLocation(backup.command("dismiss"))
     .description("ends the warning about the writes that only a superseded history has")
     .requiredOption("--timeline <id>", "the timeline that the warning names")
     .action(async (options: BackupOptions) =>
-      print(await (await import("./dismiss.js")).backupDismiss(options, io)),
+      print(await (await import("./dismiss.ts")).backupDismiss(options, io)),
     );
   withHistory(backup.command("verify"))
     .description("restores every snapshot and segment into a temporary directory, and checks them")
     .option("--latest", "only the newest snapshot and the log after it")
     .action(async (options: VerifyOptions) =>
-      print(await (await import("./verify.js")).backupVerify(options, io)),
+      print(await (await import("./verify.ts")).backupVerify(options, io)),
     );
 }
 
@@ -102,6 +102,6 @@ function defineRestore(command: Command, { io, print, count }: CommandHelpers): 
       "bootstrap a new cluster with this name and this node as its only member",
     )
     .action(async (options: RestoreOptions) =>
-      print(await (await import("./restore.js")).restore(options, io)),
+      print(await (await import("./restore.ts")).restore(options, io)),
     );
 }

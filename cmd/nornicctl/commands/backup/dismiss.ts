@@ -1,10 +1,10 @@
-import { BackupError } from "../../../../pkg/backup/errors.js";
-import { writesLeftBehind } from "../../../../pkg/backup/left-behind.js";
-import { dismissalName, parseDismissalName } from "../../../../pkg/backup/names.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Io } from "../../io.js";
-import type { CommandResult } from "../../output.js";
-import { type BackupOptions, withBackup } from "./open-backup.js";
+import { BackupError } from "../../../../pkg/backup/errors.ts";
+import { writesLeftBehind } from "../../../../pkg/backup/left-behind.ts";
+import { dismissalName, parseDismissalName } from "../../../../pkg/backup/names.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Io } from "../../io.ts";
+import type { CommandResult } from "../../output.ts";
+import { type BackupOptions, withBackup } from "./open-backup.ts";
 
 /** Records that the writes which a superseded history has left behind need no further report. */
 export function backupDismiss(options: BackupOptions, io: Io): Promise<CommandResult> {

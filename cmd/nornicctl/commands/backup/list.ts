@@ -1,10 +1,10 @@
-import { firstGapOf, type History } from "../../../../pkg/backup/catalog.js";
-import { leftBehindText, writesLeftBehind } from "../../../../pkg/backup/left-behind.js";
-import { isContested } from "../../../../pkg/backup/ownership/contest.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult, table, timeText } from "../../output.js";
-import { type BackupOptions, withBackup } from "./open-backup.js";
+import { firstGapOf, type History } from "../../../../pkg/backup/catalog.ts";
+import { leftBehindText, writesLeftBehind } from "../../../../pkg/backup/left-behind.ts";
+import { isContested } from "../../../../pkg/backup/ownership/contest.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult, table, timeText } from "../../output.ts";
+import { type BackupOptions, withBackup } from "./open-backup.ts";
 
 const FORKED =
   "forked: two copies of the database ran at the same time; a restore needs --timeline\nnext: nornicctl status on each copy shows which one is backed up\n";

@@ -1,21 +1,21 @@
-import type { Catalog, History, Repository } from "../../../../pkg/backup/index.js";
-import { planRecovery, startOf } from "../../../../pkg/backup/recovery/plan.js";
-import { originOf } from "../../../../pkg/backup/recovery/replay.js";
-import { chooseHistory, firstTransactionAfter } from "../../../../pkg/backup/recovery/target.js";
-import { lastBackdatedTransaction } from "../../../../pkg/backup/recovery/timestamps.js";
-import { sh } from "../../../../pkg/base/shell.js";
+import type { Catalog, History, Repository } from "../../../../pkg/backup/index.ts";
+import { planRecovery, startOf } from "../../../../pkg/backup/recovery/plan.ts";
+import { originOf } from "../../../../pkg/backup/recovery/replay.ts";
+import { chooseHistory, firstTransactionAfter } from "../../../../pkg/backup/recovery/target.ts";
+import { lastBackdatedTransaction } from "../../../../pkg/backup/recovery/timestamps.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
 import {
   listTransactions,
   RECORD_KINDS,
   type RecordCounts,
   type TransactionSummary,
   totalOf,
-} from "../../../../pkg/database/backup/transactions.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table, timeText } from "../../output.js";
-import { commandLog } from "./command-log.js";
-import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.js";
+} from "../../../../pkg/database/backup/transactions.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table, timeText } from "../../output.ts";
+import { commandLog } from "./command-log.ts";
+import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.ts";
 
 export interface LogOptions extends BackupOptions {
   readonly since?: number | undefined;

@@ -1,16 +1,16 @@
-import { openRequest, requestReplacement } from "../../../../pkg/backup/ownership/replacement.js";
-import { requireBackup } from "../../../../pkg/backup/recovery/target.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
-import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemTimers } from "../../../../pkg/runtime/node/time.js";
-import { EXIT } from "../../../exit-codes.js";
-import { isLocked } from "../../doctor/data.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table, timeText } from "../../output.js";
-import { directoriesOf } from "../../settings.js";
-import { type BackupOptions, withBackup } from "./open-backup.js";
+import { openRequest, requestReplacement } from "../../../../pkg/backup/ownership/replacement.ts";
+import { requireBackup } from "../../../../pkg/backup/recovery/target.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.ts";
+import { readHistoryFile } from "../../../../pkg/replication/history/history-file.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { systemTimers } from "../../../../pkg/runtime/node/time.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { isLocked } from "../../doctor/data.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table, timeText } from "../../output.ts";
+import { directoriesOf } from "../../settings.ts";
+import { type BackupOptions, withBackup } from "./open-backup.ts";
 
 export interface ReplaceOptions extends BackupOptions {
   readonly with: string;

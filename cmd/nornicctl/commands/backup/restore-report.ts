@@ -1,13 +1,13 @@
-import type { History, RecoveryPlan, Repository } from "../../../../pkg/backup/index.js";
+import type { History, RecoveryPlan, Repository } from "../../../../pkg/backup/index.ts";
 import {
   lastBackdatedTransaction,
   lastTransactionUpTo,
   stampOf,
   type TransactionStamp,
-} from "../../../../pkg/backup/recovery/timestamps.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import type { Entry } from "../../../../pkg/replication/ports/index.js";
-import { timeText } from "../../output.js";
+} from "../../../../pkg/backup/recovery/timestamps.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { Entry } from "../../../../pkg/replication/ports/index.ts";
+import { timeText } from "../../output.ts";
 
 interface Restored {
   readonly history: History;

@@ -1,12 +1,12 @@
 import { existsSync } from "node:fs";
 import { dirname, resolve } from "node:path";
-import { STORED_SQLITE, storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
-import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.js";
-import type { ApplicationContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { EXIT } from "../../../exit-codes.js";
-import { usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table } from "../../output.js";
+import { STORED_SQLITE, storedKind } from "../../../../pkg/data-dir/stored-kinds.ts";
+import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.ts";
+import type { ApplicationContent } from "../../../../pkg/wiring/restore/stage-application.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table } from "../../output.ts";
 
 interface Source extends ApplicationContent {
   readonly model: string;

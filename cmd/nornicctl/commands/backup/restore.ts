@@ -1,15 +1,15 @@
-import { planRecovery } from "../../../../pkg/backup/recovery/plan.js";
-import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
-import { chooseHistory, resolvePosition } from "../../../../pkg/backup/recovery/target.js";
-import { storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
-import type { Entry } from "../../../../pkg/replication/ports/index.js";
-import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import type { CommandResult } from "../../output.js";
-import { restoreNode } from "../snapshot/restore.js";
-import { type BackupOptions, isGraphModel, withBackup } from "./open-backup.js";
-import { describeExtent } from "./restore-report.js";
+import { planRecovery } from "../../../../pkg/backup/recovery/plan.ts";
+import { originOf, replay } from "../../../../pkg/backup/recovery/replay.ts";
+import { chooseHistory, resolvePosition } from "../../../../pkg/backup/recovery/target.ts";
+import { storedKind } from "../../../../pkg/data-dir/stored-kinds.ts";
+import type { Entry } from "../../../../pkg/replication/ports/index.ts";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.ts";
+import { usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import type { CommandResult } from "../../output.ts";
+import { restoreNode } from "../snapshot/restore.ts";
+import { type BackupOptions, isGraphModel, withBackup } from "./open-backup.ts";
+import { describeExtent } from "./restore-report.ts";
 
 export interface RestoreOptions extends BackupOptions {
   readonly at?: number | undefined;
@@ -55,7 +55,7 @@ export function restore(options: RestoreOptions, io: Io): Promise<CommandResult>
         onProgress: io.progress,
       });
       if (isPlain) {
-        const { restoreToFile } = await import("./restore-sqlite-file.js");
+        const { restoreToFile } = await import("./restore-sqlite-file.ts");
         return restoreToFile({ ...source, ...content, model }, { sqliteFile, files }, io);
       }
       return restoreNode({

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { parseTime } from "./time-argument.js";
+import { parseTime } from "./time-argument.ts";
 
 const NOON = Date.UTC(2026, 2, 1, 12);
 

@@ -1,14 +1,14 @@
 import { join } from "node:path";
 import { isDeepStrictEqual } from "node:util";
-import { BackupError } from "../../../../pkg/backup/errors.js";
-import type { Repository } from "../../../../pkg/backup/index.js";
-import type { RecoveryPlan } from "../../../../pkg/backup/recovery/plan.js";
-import { originOf } from "../../../../pkg/backup/recovery/replay.js";
-import { type Digest, StateMachineError } from "../../../../pkg/replication/ports/index.js";
-import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { trialReplay } from "../../../../pkg/wiring/restore/trial-replay.js";
-import type { Io } from "../../io.js";
-import { withTemporaryDirectory } from "./open-backup.js";
+import { BackupError } from "../../../../pkg/backup/errors.ts";
+import type { Repository } from "../../../../pkg/backup/index.ts";
+import type { RecoveryPlan } from "../../../../pkg/backup/recovery/plan.ts";
+import { originOf } from "../../../../pkg/backup/recovery/replay.ts";
+import { type Digest, StateMachineError } from "../../../../pkg/replication/ports/index.ts";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.ts";
+import { trialReplay } from "../../../../pkg/wiring/restore/trial-replay.ts";
+import type { Io } from "../../io.ts";
+import { withTemporaryDirectory } from "./open-backup.ts";
 
 /** The other codes describe this machine, not the backup. */
 const DEFECTS = ["STORAGE_DAMAGED", "SNAPSHOT_INVALID"];

@@ -1,20 +1,20 @@
 import { isDeepStrictEqual } from "node:util";
-import { BackupError } from "../../../../pkg/backup/errors.js";
-import type { Repository } from "../../../../pkg/backup/index.js";
-import { planRecovery, type RecoveryPlan, startOf } from "../../../../pkg/backup/recovery/plan.js";
-import { originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
-import { chooseHistory } from "../../../../pkg/backup/recovery/target.js";
-import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
+import { BackupError } from "../../../../pkg/backup/errors.ts";
+import type { Repository } from "../../../../pkg/backup/index.ts";
+import { planRecovery, type RecoveryPlan, startOf } from "../../../../pkg/backup/recovery/plan.ts";
+import { originOf, replay } from "../../../../pkg/backup/recovery/replay.ts";
+import { chooseHistory } from "../../../../pkg/backup/recovery/target.ts";
+import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.ts";
 import {
   type Digest,
   damageText,
   isValidContent,
-} from "../../../../pkg/replication/ports/index.js";
-import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table, timeText } from "../../output.js";
-import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.js";
+} from "../../../../pkg/replication/ports/index.ts";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table, timeText } from "../../output.ts";
+import { type BackupOptions, isGraphModel, withBackup, withTemporaryStore } from "./open-backup.ts";
 
 const TRIAL = "restore into a spare directory and start the application on it";
 
@@ -64,7 +64,7 @@ async function replayAll(plans: readonly RecoveryPlan[], repository: Repository,
 }
 
 async function replayAllSqlite(plans: readonly RecoveryPlan[], repository: Repository, io: Io) {
-  const { verifySqlite } = await import("./verify-sqlite.js");
+  const { verifySqlite } = await import("./verify-sqlite.ts");
   let expected: Digest | undefined;
   let replayed = "yes";
   for (const plan of plans) {

@@ -1,6 +1,6 @@
-import { sh } from "../../../../pkg/base/shell.js";
-import type { Client, Json } from "../../client.js";
-import { list, object, unexpected } from "../../response-fields.js";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { Client, Json } from "../../client.ts";
+import { list, object, unexpected } from "../../response-fields.ts";
 
 /** A role change or other lifecycle event from the event log that each node keeps on disk. */
 export interface HistoryEvent {

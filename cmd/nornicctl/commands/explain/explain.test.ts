@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { stubNode } from "../../../../test/support/nornicctl.js";
+import { stubNode } from "../../../../test/support/nornicctl.ts";
 
 const NOW = Date.now();
 const MINUTE = 60_000;

@@ -1,10 +1,10 @@
-import { EXIT } from "../../../exit-codes.js";
-import type { Client } from "../../client.js";
-import type { CommandResult } from "../../output.js";
-import { type ClusterDiagnostics, fetchDiagnostics } from "./diagnostics.js";
-import { type Explanation, TOPICS, type Topic } from "./explanation.js";
-import { explainFailover, explainLeader } from "./failover.js";
-import { explainLag, explainWrites } from "./latency.js";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Client } from "../../client.ts";
+import type { CommandResult } from "../../output.ts";
+import { type ClusterDiagnostics, fetchDiagnostics } from "./diagnostics.ts";
+import { type Explanation, TOPICS, type Topic } from "./explanation.ts";
+import { explainFailover, explainLeader } from "./failover.ts";
+import { explainLag, explainWrites } from "./latency.ts";
 
 const EXPLAIN = {
   leader: explainLeader,

@@ -1,9 +1,9 @@
-import { formatList } from "../../../../pkg/base/index.js";
-import { readFailoverCause } from "../../../../pkg/replication/stored-texts.js";
-import { timeText } from "../../output.js";
-import { object } from "../../response-fields.js";
-import { type ClusterDiagnostics, commandAt, type HistoryEvent, leaderOf } from "./diagnostics.js";
-import { durationText, type Explanation } from "./explanation.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { readFailoverCause } from "../../../../pkg/replication/stored-texts.ts";
+import { timeText } from "../../output.ts";
+import { object } from "../../response-fields.ts";
+import { type ClusterDiagnostics, commandAt, type HistoryEvent, leaderOf } from "./diagnostics.ts";
+import { durationText, type Explanation } from "./explanation.ts";
 
 const ELECTED_EVENTS: readonly string[] = ["became_leader", "became_primary"];
 const READY_EVENTS: readonly string[] = ["leader_ready", "primary_ready"];

@@ -1,6 +1,6 @@
-import { readFailoverCause } from "../../../../pkg/replication/stored-texts.js";
-import { timeText } from "../../output.js";
-import { list, show } from "../../response-fields.js";
+import { readFailoverCause } from "../../../../pkg/replication/stored-texts.ts";
+import { timeText } from "../../output.ts";
+import { list, show } from "../../response-fields.ts";
 import {
   type ClusterDiagnostics,
   commandAt,
@@ -8,8 +8,8 @@ import {
   type LatencyMinute,
   leaderOf,
   type MemberDiagnostics,
-} from "./diagnostics.js";
-import { durationText, type Explanation } from "./explanation.js";
+} from "./diagnostics.ts";
+import { durationText, type Explanation } from "./explanation.ts";
 
 const RECENT_MS = 5 * 60_000;
 /** Latency thresholds above which a write or an fsync is reported as slow. */

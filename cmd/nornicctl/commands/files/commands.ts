@@ -1,7 +1,7 @@
 import type { Command } from "commander";
-import type { Client } from "../../client.js";
-import type { SettingsOptions } from "../../settings.js";
-import type { CommandHelpers } from "../backup/commands.js";
+import type { Client } from "../../client.ts";
+import type { SettingsOptions } from "../../settings.ts";
+import type { CommandHelpers } from "../backup/commands.ts";
 
 interface Helpers extends CommandHelpers {
   clientOf(command: Command): Client;
@@ -16,7 +16,7 @@ export function addFileCommands(program: Command, helpers: Helpers): void {
     .description("lists the replicated files")
     .option("--set-aside", "list the files that this member has set aside instead")
     .action(async ({ setAside = false }: { setAside?: boolean }, command: Command) =>
-      print(await (await import("./files.js")).listFiles(clientOf(command), setAside)),
+      print(await (await import("./files.ts")).listFiles(clientOf(command), setAside)),
     );
   files
     .command("publish")
@@ -24,7 +24,7 @@ export function addFileCommands(program: Command, helpers: Helpers): void {
     .argument("<set>", "from files list --set-aside")
     .argument("[paths...]", "files or directories of the set; default: all")
     .action(async (set: string, paths: string[], _options: object, command: Command) =>
-      print(await (await import("./files.js")).publishFiles(clientOf(command), io, set, paths)),
+      print(await (await import("./files.ts")).publishFiles(clientOf(command), io, set, paths)),
     );
   withSettings(files.command("import"))
     .description("publishes the files that restore --files has written, on a running member")
@@ -33,7 +33,7 @@ export function addFileCommands(program: Command, helpers: Helpers): void {
     .action(
       async (directory: string, paths: string[], options: SettingsOptions, command: Command) =>
         print(
-          await (await import("./files.js")).importFiles(clientOf(command), io, {
+          await (await import("./files.ts")).importFiles(clientOf(command), io, {
             directory,
             paths,
             options,

@@ -1,16 +1,16 @@
 import { cpSync, mkdirSync, readdirSync, renameSync, rmSync, statSync } from "node:fs";
 import { join } from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
-import { setAsideFilesDirectory } from "../../../../pkg/data-dir/layout.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Client, Json } from "../../client.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult, table, timeText } from "../../output.js";
-import { chownToDirectoryOwner } from "../../owner.js";
-import { list, show } from "../../response-fields.js";
-import { directoriesOf, type SettingsOptions, settingsFrom } from "../../settings.js";
-import { filesText } from "./status.js";
+import { setAsideFilesDirectory } from "../../../../pkg/data-dir/layout.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Client, Json } from "../../client.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult, table, timeText } from "../../output.ts";
+import { chownToDirectoryOwner } from "../../owner.ts";
+import { list, show } from "../../response-fields.ts";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "../../settings.ts";
+import { filesText } from "./status.ts";
 
 /** A publication has up to 4 GiB. */
 const PUBLISH_TIMEOUT_MS = 3_600_000;

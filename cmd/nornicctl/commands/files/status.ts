@@ -1,6 +1,6 @@
-import type { Client, Json } from "../../client.js";
-import { bytesText } from "../../output.js";
-import { object, show } from "../../response-fields.js";
+import type { Client, Json } from "../../client.ts";
+import { bytesText } from "../../output.ts";
+import { object, show } from "../../response-fields.ts";
 
 /** @returns undefined if the node replicates no files */
 export async function filesStatus(client: Client): Promise<Json | undefined> {

@@ -1,20 +1,20 @@
-import { sh } from "../../../../pkg/base/shell.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { BACKUP } from "../../../../pkg/wiring/copies/copy.js";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { BACKUP } from "../../../../pkg/wiring/copies/copy.ts";
 import {
   copiesOf,
   reasonsToChoose,
   verifyBackup,
-} from "../../../../pkg/wiring/copies/inventory.js";
-import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.js";
-import { selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import type { StateOptions } from "../stopped-state.js";
-import { lossesText, operandsOf } from "./chain-text.js";
-import { installChain } from "./rebuild.js";
-import { takeInventory } from "./take-inventory.js";
+} from "../../../../pkg/wiring/copies/inventory.ts";
+import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.ts";
+import { selectChain } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import type { StateOptions } from "../stopped-state.ts";
+import { lossesText, operandsOf } from "./chain-text.ts";
+import { installChain } from "./rebuild.ts";
+import { takeInventory } from "./take-inventory.ts";
 
 export interface RecoverOptions extends StateOptions {
   readonly yes?: boolean | undefined;

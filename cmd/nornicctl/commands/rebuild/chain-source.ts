@@ -1,32 +1,32 @@
-import { digestHash } from "../../../../pkg/backup/entry-codec.js";
-import { batchesOf, originOf, replay } from "../../../../pkg/backup/recovery/replay.js";
-import type { SegmentContent } from "../../../../pkg/backup/repository.js";
+import { digestHash } from "../../../../pkg/backup/entry-codec.ts";
+import { batchesOf, originOf, replay } from "../../../../pkg/backup/recovery/replay.ts";
+import type { SegmentContent } from "../../../../pkg/backup/repository.ts";
 import {
   invariant,
   NO_POSITION,
   type Position,
   toLogIndex,
   toTerm,
-} from "../../../../pkg/base/index.js";
-import { isActiveActive } from "../../../../pkg/config/config.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
-import { databaseFile } from "../../../../pkg/data-dir/layout.js";
-import { STORED_GRAPH, storedKind } from "../../../../pkg/data-dir/stored-kinds.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import type { SqliteStorage } from "../../../../pkg/storage/index.js";
-import type { BackupCopies } from "../../../../pkg/wiring/copies/backup-copies.js";
-import type { Copies, Copy } from "../../../../pkg/wiring/copies/copy.js";
-import { type Chain, endOf } from "../../../../pkg/wiring/copies/select-chain.js";
-import { backupContent } from "../../../../pkg/wiring/restore/stage-application.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { isGraphModel } from "../backup/open-backup.js";
-import { type RestoreOptions, snapshotSource } from "../snapshot/restore.js";
-import { saveState } from "../snapshot/save.js";
-import { type StateOptions, withStoppedNode } from "../stopped-state.js";
-import { setAsideDirectories } from "./local-copies.js";
+} from "../../../../pkg/base/index.ts";
+import { isActiveActive } from "../../../../pkg/config/config.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../../pkg/data-dir/identity.ts";
+import { databaseFile } from "../../../../pkg/data-dir/layout.ts";
+import { STORED_GRAPH, storedKind } from "../../../../pkg/data-dir/stored-kinds.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import type { SqliteStorage } from "../../../../pkg/storage/index.ts";
+import type { BackupCopies } from "../../../../pkg/wiring/copies/backup-copies.ts";
+import type { Copies, Copy } from "../../../../pkg/wiring/copies/copy.ts";
+import { type Chain, endOf } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { backupContent } from "../../../../pkg/wiring/restore/stage-application.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { isGraphModel } from "../backup/open-backup.ts";
+import { type RestoreOptions, snapshotSource } from "../snapshot/restore.ts";
+import { saveState } from "../snapshot/save.ts";
+import { type StateOptions, withStoppedNode } from "../stopped-state.ts";
+import { setAsideDirectories } from "./local-copies.ts";
 
 type Source = RestoreOptions["source"];
 

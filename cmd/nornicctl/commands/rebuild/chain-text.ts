@@ -1,16 +1,16 @@
-import { formatList } from "../../../../pkg/base/index.js";
+import { formatList } from "../../../../pkg/base/index.ts";
 import {
   copiesOf,
   type Inventory,
   unreadableBeyond,
-} from "../../../../pkg/wiring/copies/inventory.js";
+} from "../../../../pkg/wiring/copies/inventory.ts";
 import {
   type Chain,
   endOf,
   type Loss,
   type Selection,
-} from "../../../../pkg/wiring/copies/select-chain.js";
-import { rangeText, timeText } from "../../output.js";
+} from "../../../../pkg/wiring/copies/select-chain.ts";
+import { rangeText, timeText } from "../../output.ts";
 
 /** The operands of `nornicctl rebuild`. */
 export const operandsOf = (chain: Chain): string[] =>

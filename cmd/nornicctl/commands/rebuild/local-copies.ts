@@ -2,28 +2,28 @@
 
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { NO_POSITION } from "../../../../pkg/base/index.js";
-import { messageOf } from "../../../../pkg/base/message-of.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
-import { type DataDirectories, FILES, PENDING_RESTORE } from "../../../../pkg/data-dir/layout.js";
-import { holdsState } from "../../../../pkg/data-dir/rejoin.js";
-import { BUILT_IN_KINDS } from "../../../../pkg/data-dir/stored-kinds.js";
-import { isValidContent } from "../../../../pkg/replication/ports/index.js";
+import { NO_POSITION } from "../../../../pkg/base/index.ts";
+import { messageOf } from "../../../../pkg/base/message-of.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../../pkg/data-dir/identity.ts";
+import { type DataDirectories, FILES, PENDING_RESTORE } from "../../../../pkg/data-dir/layout.ts";
+import { holdsState } from "../../../../pkg/data-dir/rejoin.ts";
+import { BUILT_IN_KINDS } from "../../../../pkg/data-dir/stored-kinds.ts";
+import { isValidContent } from "../../../../pkg/replication/ports/index.ts";
 import {
   listSetAside,
   SET_ASIDE_DIRECTORY,
-} from "../../../../pkg/replication/set-aside/inventory.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import type { Copies, Copy } from "../../../../pkg/wiring/copies/copy.js";
+} from "../../../../pkg/replication/set-aside/inventory.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import type { Copies, Copy } from "../../../../pkg/wiring/copies/copy.ts";
 import {
   type DirectoryCopies,
   directoryCopies,
   type StoreCheck,
-} from "../../../../pkg/wiring/copies/directory-copies.js";
-import { directoriesOf } from "../../settings.js";
-import { checkState } from "../damage.js";
-import { type StateOptions, withStoppedNode } from "../stopped-state.js";
+} from "../../../../pkg/wiring/copies/directory-copies.ts";
+import { directoriesOf } from "../../settings.ts";
+import { checkState } from "../damage.ts";
+import { type StateOptions, withStoppedNode } from "../stopped-state.ts";
 
 const MISSING: StoreCheck = { state: "valid", position: NO_POSITION };
 

@@ -1,24 +1,24 @@
 import { existsSync, rmSync } from "node:fs";
 import { join } from "node:path";
-import { BackupError } from "../../../../pkg/backup/errors.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { FILES } from "../../../../pkg/data-dir/layout.js";
-import { EMPTY_HISTORY, historyUpTo } from "../../../../pkg/replication/history/index.js";
-import { type Copy, committedCopy, mergeCopies } from "../../../../pkg/wiring/copies/copy.js";
-import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
-import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.js";
-import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.js";
-import { type Chain, continues, endOf } from "../../../../pkg/wiring/copies/select-chain.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import type { CommandResult } from "../../output.js";
-import { verifySnapshotFile } from "../snapshot/info.js";
-import { restoreNode } from "../snapshot/restore.js";
-import type { StateOptions } from "../stopped-state.js";
-import { chainSource } from "./chain-source.js";
-import { setAsideCopies, setAsideDirectories } from "./local-copies.js";
-import { takeInventory } from "./take-inventory.js";
+import { BackupError } from "../../../../pkg/backup/errors.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { FILES } from "../../../../pkg/data-dir/layout.ts";
+import { EMPTY_HISTORY, historyUpTo } from "../../../../pkg/replication/history/index.ts";
+import { type Copy, committedCopy, mergeCopies } from "../../../../pkg/wiring/copies/copy.ts";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.ts";
+import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.ts";
+import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.ts";
+import { type Chain, continues, endOf } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import type { CommandResult } from "../../output.ts";
+import { verifySnapshotFile } from "../snapshot/info.ts";
+import { restoreNode } from "../snapshot/restore.ts";
+import type { StateOptions } from "../stopped-state.ts";
+import { chainSource } from "./chain-source.ts";
+import { setAsideCopies, setAsideDirectories } from "./local-copies.ts";
+import { takeInventory } from "./take-inventory.ts";
 
 /**
  * Replaces the data of a stopped node by a chain of copies, and sets the old data aside.

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { wasSoleMember } from "./sole-member.js";
+import { wasSoleMember } from "./sole-member.ts";
 
 it.each([
   { primary: undefined, isSole: true },

@@ -1,6 +1,6 @@
-import type { Config } from "../../../../pkg/config/index.js";
-import { decodeMembership } from "../../../../pkg/replication/raft/core/membership.js";
-import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
+import type { Config } from "../../../../pkg/config/index.ts";
+import { decodeMembership } from "../../../../pkg/replication/raft/core/membership.ts";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.ts";
 
 /**
  * Whether an empty node, whose settings name no peers, was the only member of its Raft group. Others

@@ -1,38 +1,38 @@
-import type { NodeId } from "../../../../pkg/base/index.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { peekIdentity } from "../../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../../pkg/data-dir/layout.js";
+import type { NodeId } from "../../../../pkg/base/index.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { peekIdentity } from "../../../../pkg/data-dir/identity.ts";
+import { walDirectory } from "../../../../pkg/data-dir/layout.ts";
 import {
   type HistoryLocation,
   NO_HISTORY_FILE,
   readHistoryFile,
-} from "../../../../pkg/replication/history/history-file.js";
-import { HISTORY_RULES } from "../../../../pkg/replication/history/index.js";
-import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
-import { newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
-import { MembersFile } from "../../../../pkg/replication/raft/membership/members-file.js";
-import type { Seed } from "../../../../pkg/replication/raft/membership/survey.js";
-import type { FileSystem } from "../../../../pkg/runtime/index.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { readFragments } from "../../../../pkg/wal/read-fragments.js";
-import type { Copies } from "../../../../pkg/wiring/copies/copy.js";
-import type { DirectoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
-import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
-import { type PeerCopies, peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
-import { pendingRecoveryOf } from "../../../../pkg/wiring/copies/pending-recovery.js";
-import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.js";
-import { surveyAfterLoss } from "../../../../pkg/wiring/copies/survey-after-loss.js";
-import { type NodeSystem, nodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { readRestoredFrom } from "../../../../pkg/wiring/restore/restored-from.js";
+} from "../../../../pkg/replication/history/history-file.ts";
+import { HISTORY_RULES } from "../../../../pkg/replication/history/index.ts";
+import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.ts";
+import { newestInLog } from "../../../../pkg/replication/raft/force-recovery.ts";
+import { MembersFile } from "../../../../pkg/replication/raft/membership/members-file.ts";
+import type { Seed } from "../../../../pkg/replication/raft/membership/survey.ts";
+import type { FileSystem } from "../../../../pkg/runtime/index.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { readFragments } from "../../../../pkg/wal/read-fragments.ts";
+import type { Copies } from "../../../../pkg/wiring/copies/copy.ts";
+import type { DirectoryCopies } from "../../../../pkg/wiring/copies/directory-copies.ts";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.ts";
+import { type PeerCopies, peerCopies } from "../../../../pkg/wiring/copies/peer-copies.ts";
+import { pendingRecoveryOf } from "../../../../pkg/wiring/copies/pending-recovery.ts";
+import { copyUpTo } from "../../../../pkg/wiring/copies/reconcile.ts";
+import { surveyAfterLoss } from "../../../../pkg/wiring/copies/survey-after-loss.ts";
+import { type NodeSystem, nodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { readRestoredFrom } from "../../../../pkg/wiring/restore/restored-from.ts";
 import {
   configuredPeers,
   surveyMembers,
   surveyorOf,
-} from "../../../../pkg/wiring/survey-members.js";
-import { directoriesOf } from "../../settings.js";
-import type { StateOptions } from "../stopped-state.js";
-import { localCopies, setAsideCopies, setAsideDirectories } from "./local-copies.js";
-import { wasSoleMember } from "./sole-member.js";
+} from "../../../../pkg/wiring/survey-members.ts";
+import { directoriesOf } from "../../settings.ts";
+import type { StateOptions } from "../stopped-state.ts";
+import { localCopies, setAsideCopies, setAsideDirectories } from "./local-copies.ts";
+import { wasSoleMember } from "./sole-member.ts";
 
 const locationOf = (
   loaded: LoadedConfig,

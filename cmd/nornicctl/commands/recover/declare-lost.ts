@@ -1,16 +1,16 @@
-import { sh } from "../../../../pkg/base/shell.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { hasQuorum } from "../../../../pkg/replication/quorum/index.js";
-import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.js";
-import { type Declaration, newestInLog } from "../../../../pkg/replication/raft/force-recovery.js";
-import { extendLog } from "../../../../pkg/wiring/copies/extend-log.js";
-import { peerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
-import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { surveyMembers } from "../../../../pkg/wiring/survey-members.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import { expandRegions, requireKnown } from "./lost-names.js";
-import { withStoppedMember } from "./stopped-member.js";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { hasQuorum } from "../../../../pkg/replication/quorum/index.ts";
+import { allMembers, type Membership } from "../../../../pkg/replication/raft/core/membership.ts";
+import { type Declaration, newestInLog } from "../../../../pkg/replication/raft/force-recovery.ts";
+import { extendLog } from "../../../../pkg/wiring/copies/extend-log.ts";
+import { peerCopies } from "../../../../pkg/wiring/copies/peer-copies.ts";
+import type { NodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { surveyMembers } from "../../../../pkg/wiring/survey-members.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import { expandRegions, requireKnown } from "./lost-names.ts";
+import { withStoppedMember } from "./stopped-member.ts";
 
 export interface LossOptions {
   readonly yes?: boolean | undefined;

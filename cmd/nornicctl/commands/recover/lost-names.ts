@@ -1,7 +1,7 @@
 /** The names that `--lost` accepts. */
 
-import { formatList } from "../../../../pkg/base/index.js";
-import { usageError } from "../../failure.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { usageError } from "../../failure.ts";
 
 /** Replaces each region by its members. A name that is also a node's id means that node. */
 export function expandRegions(

@@ -1,27 +1,27 @@
 import { join } from "node:path";
-import { parseNodeId } from "../../../../pkg/base/index.js";
-import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
+import { parseNodeId } from "../../../../pkg/base/index.ts";
+import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.ts";
 import {
   IDENTITY_FILE,
   loadOrCreateIdentity,
   type StoredIdentity,
-} from "../../../../pkg/data-dir/identity.js";
-import { walDirectory } from "../../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
-import { NodeHistory } from "../../../../pkg/replication/history/index.js";
+} from "../../../../pkg/data-dir/identity.ts";
+import { walDirectory } from "../../../../pkg/data-dir/layout.ts";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.ts";
+import { NodeHistory } from "../../../../pkg/replication/history/index.ts";
 import {
   type RecoveryInfo,
   readRecoveryInfo,
   type StoppedMember,
-} from "../../../../pkg/replication/raft/force-recovery.js";
-import { noMetrics, silentLogger } from "../../../../pkg/runtime/index.js";
-import { openSegmentedLog } from "../../../../pkg/wal/index.js";
-import { hasRunInPair } from "../../../../pkg/wiring/modes/mode-change.js";
-import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
-import { directoriesOf } from "../../settings.js";
-import { DIRECTORY_HINT } from "../wal.js";
+} from "../../../../pkg/replication/raft/force-recovery.ts";
+import { noMetrics, silentLogger } from "../../../../pkg/runtime/index.ts";
+import { openSegmentedLog } from "../../../../pkg/wal/index.ts";
+import { hasRunInPair } from "../../../../pkg/wiring/modes/mode-change.ts";
+import type { NodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
+import { directoriesOf } from "../../settings.ts";
+import { DIRECTORY_HINT } from "../wal.ts";
 
 export interface OpenMember extends StoppedMember {
   readonly identity: StoredIdentity;

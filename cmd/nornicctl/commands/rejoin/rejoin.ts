@@ -1,25 +1,25 @@
 import { existsSync, statSync } from "node:fs";
-import { isNoSpace } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { type DataDirectories, databaseFile, sqliteFile } from "../../../../pkg/data-dir/layout.js";
+import { isNoSpace } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { type DataDirectories, databaseFile, sqliteFile } from "../../../../pkg/data-dir/layout.ts";
 import {
   cancelRejoin,
   holdsState,
   pendingRejoin,
   rejoin,
   requestRejoin,
-} from "../../../../pkg/data-dir/rejoin.js";
-import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
-import { spaceShortage } from "../../../../pkg/replication/ports/disk-space.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import type { CommandResult } from "../../output.js";
-import { nodeDirectories } from "../set-aside.js";
-import { choicesText, readSides, sidesText } from "./sides.js";
+} from "../../../../pkg/data-dir/rejoin.ts";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.ts";
+import { spaceShortage } from "../../../../pkg/replication/ports/disk-space.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { nodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { CommandResult } from "../../output.ts";
+import { nodeDirectories } from "../set-aside.ts";
+import { choicesText, readSides, sidesText } from "./sides.ts";
 
 export interface RejoinOptions {
   readonly yes?: boolean;

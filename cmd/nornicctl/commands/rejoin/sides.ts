@@ -1,17 +1,17 @@
 import { join } from "node:path";
-import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.js";
-import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.js";
-import type { HistoryConflict } from "../../../../pkg/replication/health-types.js";
-import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
-import { forcedAfter } from "../../../../pkg/replication/history/supersession.js";
-import { LogError } from "../../../../pkg/replication/ports/index.js";
-import { readRecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.js";
-import type { FileSystem } from "../../../../pkg/runtime/index.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { decodeEntry } from "../../../../pkg/state-machine/decode-entry.js";
-import { type LogView, readLog } from "../../../../pkg/wal/index.js";
-import { hasRunInPair } from "../../../../pkg/wiring/modes/mode-change.js";
-import { rangeText, table, timeText } from "../../output.js";
+import { IDENTITY_FILE, readIdentity } from "../../../../pkg/data-dir/identity.ts";
+import { type DataDirectories, walDirectory } from "../../../../pkg/data-dir/layout.ts";
+import type { HistoryConflict } from "../../../../pkg/replication/health-types.ts";
+import { readStoredHistory } from "../../../../pkg/replication/history/index.ts";
+import { forcedAfter } from "../../../../pkg/replication/history/supersession.ts";
+import { LogError } from "../../../../pkg/replication/ports/index.ts";
+import { readRecoveryInfo } from "../../../../pkg/replication/raft/force-recovery.ts";
+import type { FileSystem } from "../../../../pkg/runtime/index.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { decodeEntry } from "../../../../pkg/state-machine/decode-entry.ts";
+import { type LogView, readLog } from "../../../../pkg/wal/index.ts";
+import { hasRunInPair } from "../../../../pkg/wiring/modes/mode-change.ts";
+import { rangeText, table, timeText } from "../../output.ts";
 
 /** The entries of this node's log that a rejoin would set aside and the other side lacks. */
 interface OwnEntries {

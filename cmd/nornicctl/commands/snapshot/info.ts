@@ -1,11 +1,11 @@
 import {
   decodeSnapshot,
   type SnapshotManifest,
-} from "../../../../pkg/replication/snapshot/container.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult, table, timeText } from "../../output.js";
-import { readSnapshotInput } from "./input.js";
+} from "../../../../pkg/replication/snapshot/container.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult, table, timeText } from "../../output.ts";
+import { readSnapshotInput } from "./input.ts";
 
 export interface SnapshotInfo {
   readonly manifest: SnapshotManifest;

@@ -1,10 +1,10 @@
 import { createReadStream } from "node:fs";
 import { pipeline, Readable } from "node:stream";
 import { createGunzip } from "node:zlib";
-import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
+import { StateMachineError } from "../../../../pkg/replication/ports/index.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
 
 const READ_BYTES = 1024 * 1024;
 const GZIP = "1f8b";

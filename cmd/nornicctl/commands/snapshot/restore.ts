@@ -2,41 +2,41 @@ import { createWriteStream, mkdtempSync, rmSync, statSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { parseNodeId } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import { isActiveActive, isOneRaftGroup } from "../../../../pkg/config/config.js";
-import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.js";
-import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
-import { kindOfSnapshot, STORED_DEFINED } from "../../../../pkg/data-dir/stored-kinds.js";
+import { parseNodeId } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import { isActiveActive, isOneRaftGroup } from "../../../../pkg/config/config.ts";
+import { formatHostPort, type LoadedConfig } from "../../../../pkg/config/index.ts";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.ts";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.ts";
+import { kindOfSnapshot, STORED_DEFINED } from "../../../../pkg/data-dir/stored-kinds.ts";
 import {
   type RestoreSource,
   type StageOptions,
   stageNode,
-} from "../../../../pkg/database/wiring/stage-node.js";
-import { StateMachineError } from "../../../../pkg/replication/ports/index.js";
-import { fileStamp } from "../../../../pkg/replication/set-aside/inventory.js";
+} from "../../../../pkg/database/wiring/stage-node.ts";
+import { StateMachineError } from "../../../../pkg/replication/ports/index.ts";
+import { fileStamp } from "../../../../pkg/replication/set-aside/inventory.ts";
 import {
   decodeSnapshot,
   type SnapshotManifest,
-} from "../../../../pkg/replication/snapshot/container.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemClock } from "../../../../pkg/runtime/node/time.js";
-import type { SqliteStorage } from "../../../../pkg/storage/index.js";
-import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.js";
-import { remoteMembers } from "../../../../pkg/wiring/modes/node-setup.js";
+} from "../../../../pkg/replication/snapshot/container.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { systemClock } from "../../../../pkg/runtime/node/time.ts";
+import type { SqliteStorage } from "../../../../pkg/storage/index.ts";
+import { isRegionFileError } from "../../../../pkg/storage/sqlite/schema.ts";
+import { remoteMembers } from "../../../../pkg/wiring/modes/node-setup.ts";
 import {
   type ApplicationSource,
   stageApplication,
-} from "../../../../pkg/wiring/restore/stage-application.js";
-import type { NewCluster, StagedNode } from "../../../../pkg/wiring/restore/stage-replication.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table } from "../../output.js";
-import { directoriesOf } from "../../settings.js";
-import { verifySnapshotFile } from "./info.js";
-import { readSnapshotInput } from "./input.js";
+} from "../../../../pkg/wiring/restore/stage-application.ts";
+import type { NewCluster, StagedNode } from "../../../../pkg/wiring/restore/stage-replication.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table } from "../../output.ts";
+import { directoriesOf } from "../../settings.ts";
+import { verifySnapshotFile } from "./info.ts";
+import { readSnapshotInput } from "./input.ts";
 
 export interface RestoreOptions {
   readonly source: RestoreSource | ApplicationSource;

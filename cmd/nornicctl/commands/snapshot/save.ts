@@ -1,22 +1,22 @@
 import { existsSync, renameSync, rmSync } from "node:fs";
 import { open } from "node:fs/promises";
 import { dirname } from "node:path";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { DEFAULT_LIMITS } from "../../../../pkg/replication/limits.js";
-import { requireSpace } from "../../../../pkg/replication/ports/disk-space.js";
-import type { OfflineState } from "../../../../pkg/replication/ports/state-kind.js";
-import { toSnapshotFile } from "../../../../pkg/replication/snapshot/snapshot-file.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemClock } from "../../../../pkg/runtime/node/time.js";
-import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Client } from "../../client.js";
-import { Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult } from "../../output.js";
-import { type ReadLevelOptions, snapshotUrl } from "../../read-level.js";
-import { type LockedNode, type StateOptions, withStoppedNode } from "../stopped-state.js";
-import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.js";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { DEFAULT_LIMITS } from "../../../../pkg/replication/limits.ts";
+import { requireSpace } from "../../../../pkg/replication/ports/disk-space.ts";
+import type { OfflineState } from "../../../../pkg/replication/ports/state-kind.ts";
+import { toSnapshotFile } from "../../../../pkg/replication/snapshot/snapshot-file.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { systemClock } from "../../../../pkg/runtime/node/time.ts";
+import { storedHistoryAt } from "../../../../pkg/wiring/restore/snapshot-history.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Client } from "../../client.ts";
+import { Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult } from "../../output.ts";
+import { type ReadLevelOptions, snapshotUrl } from "../../read-level.ts";
+import { type LockedNode, type StateOptions, withStoppedNode } from "../stopped-state.ts";
+import { snapshotResult, verifySnapshotFile, verifySnapshotStream } from "./info.ts";
 
 /**
  * Downloads a snapshot from the running node. `file` is created or replaced atomically, after the

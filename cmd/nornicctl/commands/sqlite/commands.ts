@@ -1,9 +1,9 @@
 import type { Command } from "commander";
-import type { Client } from "../../client.js";
-import { readLevelOption } from "../../read-level.js";
-import type { SettingsOptions } from "../../settings.js";
-import type { CommandHelpers } from "../backup/commands.js";
-import type { ImportOptions } from "./import.js";
+import type { Client } from "../../client.ts";
+import { readLevelOption } from "../../read-level.ts";
+import type { SettingsOptions } from "../../settings.ts";
+import type { CommandHelpers } from "../backup/commands.ts";
+import type { ImportOptions } from "./import.ts";
 
 interface Helpers extends CommandHelpers {
   clientOf(command: Command): Client;
@@ -20,7 +20,7 @@ export function addSqliteCommands(program: Command, helpers: Helpers): void {
     .argument("<file>", "a file that does not exist")
     .addOption(readLevelOption())
     .action(async (file: string, _options: SettingsOptions, command: Command) => {
-      const { sqliteExport } = await import("./export.js");
+      const { sqliteExport } = await import("./export.ts");
       print(await sqliteExport(file, command.optsWithGlobals(), clientOf(command), io));
     });
   withSettings(sqlite.command("import"))
@@ -33,13 +33,13 @@ export function addSqliteCommands(program: Command, helpers: Helpers): void {
       count,
     )
     .action(async (file: string, options: ImportOptions, command: Command) =>
-      print(await (await import("./import.js")).sqliteImport(file, options, clientOf(command), io)),
+      print(await (await import("./import.ts")).sqliteImport(file, options, clientOf(command), io)),
     );
   withSettings(sqlite.command("leave"))
     .description(
       "puts the data of a stopped member back at the application's path, as a plain file",
     )
     .action(async (options: SettingsOptions) =>
-      print(await (await import("./export.js")).sqliteLeave(options, io)),
+      print(await (await import("./export.ts")).sqliteLeave(options, io)),
     );
 }

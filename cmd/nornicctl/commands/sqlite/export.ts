@@ -1,28 +1,28 @@
 import { existsSync } from "node:fs";
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { directoriesIn, sqliteFile } from "../../../../pkg/data-dir/layout.js";
-import { ownPaths } from "../../../../pkg/data-dir/own-paths.js";
-import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.js";
-import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.js";
-import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { directoriesIn, sqliteFile } from "../../../../pkg/data-dir/layout.ts";
+import { ownPaths } from "../../../../pkg/data-dir/own-paths.ts";
+import { STORED_SQLITE } from "../../../../pkg/data-dir/stored-kinds.ts";
+import { decodeSnapshot } from "../../../../pkg/replication/snapshot/container.ts";
+import { restorePlainFiles } from "../../../../pkg/wiring/restore/sqlite-file.ts";
 import {
   applicationFileOf,
   recordLeftDatabase,
-} from "../../../../pkg/wiring/sqlite/node/application-path.js";
-import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/node/plain-files.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { Client, ClientOptions } from "../../client.js";
-import { isRunning } from "../../doctor/data.js";
-import { usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult, table } from "../../output.js";
-import { type ReadLevelOptions, snapshotUrl } from "../../read-level.js";
-import { type SettingsOptions, settingsFrom } from "../../settings.js";
-import { newSqliteFile } from "../backup/restore-sqlite-file.js";
-import { withStoppedNode } from "../stopped-state.js";
-import { requireSqlite } from "./import.js";
+} from "../../../../pkg/wiring/sqlite/node/application-path.ts";
+import { exportStopped, replaceGuard } from "../../../../pkg/wiring/sqlite/node/plain-files.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Client, ClientOptions } from "../../client.ts";
+import { isRunning } from "../../doctor/data.ts";
+import { usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult, table } from "../../output.ts";
+import { type ReadLevelOptions, snapshotUrl } from "../../read-level.ts";
+import { type SettingsOptions, settingsFrom } from "../../settings.ts";
+import { newSqliteFile } from "../backup/restore-sqlite-file.ts";
+import { withStoppedNode } from "../stopped-state.ts";
+import { requireSqlite } from "./import.ts";
 
 interface Exported {
   readonly position: number;

@@ -4,14 +4,14 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline/promises";
 import { setTimeout as sleep } from "node:timers/promises";
-import { copyForImport } from "../../../../pkg/wiring/sqlite/node/import-source.js";
-import { EXIT } from "../../../exit-codes.js";
-import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../../client.js";
-import { Failure, usageError } from "../../failure.js";
-import { requireNamedDatabase } from "../../hrana-client.js";
-import type { Io } from "../../io.js";
-import { bytesText, type CommandResult, table } from "../../output.js";
-import { show } from "../../response-fields.js";
+import { copyForImport } from "../../../../pkg/wiring/sqlite/node/import-source.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { type Client, type Json, SLOW_REQUEST_TIMEOUT_MS } from "../../client.ts";
+import { Failure, usageError } from "../../failure.ts";
+import { requireNamedDatabase } from "../../hrana-client.ts";
+import type { Io } from "../../io.ts";
+import { bytesText, type CommandResult, table } from "../../output.ts";
+import { show } from "../../response-fields.ts";
 
 /** Longer than a failover, and than the restart of a member. */
 const RETRY_MS = 60_000;

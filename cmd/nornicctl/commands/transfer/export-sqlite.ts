@@ -3,10 +3,10 @@ import { rename, rm } from "node:fs/promises";
 import { PassThrough } from "node:stream";
 import { pipeline } from "node:stream/promises";
 import { createGzip } from "node:zlib";
-import { EXIT } from "../../../exit-codes.js";
-import type { Client } from "../../client.js";
-import { usageError } from "../../failure.js";
-import { type CommandResult, table } from "../../output.js";
+import { EXIT } from "../../../exit-codes.ts";
+import type { Client } from "../../client.ts";
+import { usageError } from "../../failure.ts";
+import { type CommandResult, table } from "../../output.ts";
 
 const GRAPH_FLAGS = [
   "query",

@@ -1,25 +1,25 @@
-import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
-import { printableLines } from "../../../../pkg/base/printable.js";
-import { exportData } from "../../../../pkg/database/transfer/export/export-data.js";
+import type { JsonObject, JsonValue } from "../../../../pkg/base/index.ts";
+import { printableLines } from "../../../../pkg/base/printable.ts";
+import { exportData } from "../../../../pkg/database/transfer/export/export-data.ts";
 import type {
   Database,
   ExportOptions,
   ExportTarget,
-} from "../../../../pkg/database/transfer/index.js";
-import { fromPlain } from "../../../../pkg/storage/values/plain.js";
-import { storedName, toStored } from "../../../../pkg/storage/values/stored.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { ClientOptions } from "../../client.js";
-import { usageError } from "../../failure.js";
-import { requireGraph } from "../../graph-only.js";
-import { hranaClient } from "../../hrana-client.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table } from "../../output.js";
-import { parseParameter } from "../../shell/cypher/parameters.js";
-import { checkEncoding } from "../../shell/input-encoding.js";
-import { exportSqlite } from "./export-sqlite.js";
-import { showProgress } from "./progress.js";
-import { connectRemote } from "./remote-database.js";
+} from "../../../../pkg/database/transfer/index.ts";
+import { fromPlain } from "../../../../pkg/storage/values/plain.ts";
+import { storedName, toStored } from "../../../../pkg/storage/values/stored.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { ClientOptions } from "../../client.ts";
+import { usageError } from "../../failure.ts";
+import { requireGraph } from "../../graph-only.ts";
+import { hranaClient } from "../../hrana-client.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table } from "../../output.ts";
+import { parseParameter } from "../../shell/cypher/parameters.ts";
+import { checkEncoding } from "../../shell/input-encoding.ts";
+import { exportSqlite } from "./export-sqlite.ts";
+import { showProgress } from "./progress.ts";
+import { connectRemote } from "./remote-database.ts";
 
 interface Flags extends ExportOptions, ClientOptions {
   readonly json?: boolean;

@@ -2,28 +2,28 @@ import { createWriteStream, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { pipeline } from "node:stream/promises";
-import { printableLines } from "../../../../pkg/base/printable.js";
-import { rejectOptions } from "../../../../pkg/database/transfer/file-format.js";
-import { importData } from "../../../../pkg/database/transfer/import/import-data.js";
-import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.js";
+import { printableLines } from "../../../../pkg/base/printable.ts";
+import { rejectOptions } from "../../../../pkg/database/transfer/file-format.ts";
+import { importData } from "../../../../pkg/database/transfer/import/import-data.ts";
+import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.ts";
 import type {
   BadRow,
   ImportOptions,
   ImportPlan,
   ImportResult,
   ImportSource,
-} from "../../../../pkg/database/transfer/index.js";
-import { EXIT } from "../../../exit-codes.js";
-import type { ClientOptions } from "../../client.js";
-import { usageError } from "../../failure.js";
-import { requireGraph } from "../../graph-only.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, table } from "../../output.js";
-import type { SettingsOptions } from "../../settings.js";
-import type { FileGroup } from "./file-group.js";
-import type { ImportedNode } from "./offline-import.js";
-import { countText, showProgress } from "./progress.js";
-import { connectRemote } from "./remote-database.js";
+} from "../../../../pkg/database/transfer/index.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import type { ClientOptions } from "../../client.ts";
+import { usageError } from "../../failure.ts";
+import { requireGraph } from "../../graph-only.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, table } from "../../output.ts";
+import type { SettingsOptions } from "../../settings.ts";
+import type { FileGroup } from "./file-group.ts";
+import type { ImportedNode } from "./offline-import.ts";
+import { countText, showProgress } from "./progress.ts";
+import { connectRemote } from "./remote-database.ts";
 
 type Flags = ImportOptions & ClientOptions & SettingsOptions & { readonly json?: boolean };
 
@@ -64,7 +64,7 @@ export async function runImport(
       });
     };
     const result = isOffline
-      ? await (await import("./offline-import.js")).importOffline(flags, io, load)
+      ? await (await import("./offline-import.ts")).importOffline(flags, io, load)
       : await load(await connectGraph(flags, io));
     const exit = dryRun && result.badRowCount > 0 ? EXIT.problemFound : EXIT.ok;
     return { exit, json: result, text: resultText(result) };

@@ -1,18 +1,18 @@
 /** `import --data-dir`: builds a data directory in a staging location, and moves it into place. */
-import type { Config } from "../../../../pkg/config/index.js";
-import { databaseFile } from "../../../../pkg/data-dir/layout.js";
-import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.js";
-import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.js";
-import { type ImportResult, TransferError } from "../../../../pkg/database/transfer/index.js";
-import { OfflineStore } from "../../../../pkg/database/transfer/offline/offline-store.js";
-import { IMPORT_POSITION, stageImport } from "../../../../pkg/database/wiring/stage-import.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
-import { toStateMachineError } from "../../../../pkg/storage/sqlite/sqlite-error.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, toFailure } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { directoriesOf, type SettingsOptions, settingsFrom } from "../../settings.js";
+import type { Config } from "../../../../pkg/config/index.ts";
+import { databaseFile } from "../../../../pkg/data-dir/layout.ts";
+import { RestoreTarget } from "../../../../pkg/data-dir/restore-target.ts";
+import type { ImportDeps } from "../../../../pkg/database/transfer/import/import-run.ts";
+import { type ImportResult, TransferError } from "../../../../pkg/database/transfer/index.ts";
+import { OfflineStore } from "../../../../pkg/database/transfer/offline/offline-store.ts";
+import { IMPORT_POSITION, stageImport } from "../../../../pkg/database/wiring/stage-import.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.ts";
+import { toStateMachineError } from "../../../../pkg/storage/sqlite/sqlite-error.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, toFailure } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { directoriesOf, type SettingsOptions, settingsFrom } from "../../settings.ts";
 
 type Load = (deps: ImportDeps) => Promise<ImportResult>;
 

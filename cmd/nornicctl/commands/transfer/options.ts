@@ -2,11 +2,11 @@
 
 import { existsSync } from "node:fs";
 import { type Command, InvalidArgumentError, Option } from "commander";
-import { EXISTING_POLICIES, FORMATS } from "../../../../pkg/database/transfer/options.js";
-import type { Io } from "../../io.js";
-import type { Print } from "../../output.js";
-import { readLevelOption } from "../../read-level.js";
-import type { FileGroup } from "./file-group.js";
+import { EXISTING_POLICIES, FORMATS } from "../../../../pkg/database/transfer/options.ts";
+import type { Io } from "../../io.ts";
+import type { Print } from "../../output.ts";
+import { readLevelOption } from "../../read-level.ts";
+import type { FileGroup } from "./file-group.ts";
 
 const choice = (flags: string, text: string, choices: readonly string[]) =>
   new Option(flags, text).choices(choices);
@@ -56,7 +56,7 @@ function addImport(program: Command, io: Io, print: Print): void {
     .option("--allow-incomplete", "accept an empty file, or an export that lacks its end")
     .option("--encoding <name>", "such as windows-1252 or utf-16le; the default is UTF-8")
     .action(async (file: string | undefined) => {
-      const { runImport } = await import("./import.js");
+      const { runImport } = await import("./import.ts");
       print(await runImport(file, groups, command.optsWithGlobals(), io));
     });
   addCsvOptions(command);
@@ -190,7 +190,7 @@ function addExport(program: Command, io: Io, print: Print): void {
     .option("--spreadsheet", "write CSV that spreadsheets read as UTF-8, and with formulas as text")
     .addOption(readLevelOption())
     .action(async (file: string | undefined, _options, command: Command) => {
-      const { runExport } = await import("./export.js");
+      const { runExport } = await import("./export.ts");
       print(await runExport(file, command.optsWithGlobals(), io));
     });
 }

@@ -1,5 +1,5 @@
-import type { Progress } from "../../../../pkg/database/transfer/index.js";
-import type { Io } from "../../io.js";
+import type { Progress } from "../../../../pkg/database/transfer/index.ts";
+import type { Io } from "../../io.ts";
 
 const TERMINAL_EVERY_MS = 200;
 const LOG_EVERY_MS = 5_000;

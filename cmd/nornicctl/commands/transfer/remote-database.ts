@@ -1,11 +1,11 @@
-import type { JsonObject, JsonValue } from "../../../../pkg/base/index.js";
-import { messageOf } from "../../../../pkg/base/message-of.js";
-import { toTyped } from "../../../../pkg/database/frontend/http/neo4j/typed-json.js";
+import type { JsonObject, JsonValue } from "../../../../pkg/base/index.ts";
+import { messageOf } from "../../../../pkg/base/message-of.ts";
+import { toTyped } from "../../../../pkg/database/frontend/http/neo4j/typed-json.ts";
 import type {
   CypherTransaction,
   DumpOptions,
   SqlClient,
-} from "../../../../pkg/database/transfer/database.js";
+} from "../../../../pkg/database/transfer/database.ts";
 import {
   type Counters,
   type Database,
@@ -14,12 +14,12 @@ import {
   type QueryRows,
   type Statement,
   TransferError,
-} from "../../../../pkg/database/transfer/index.js";
-import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.js";
-import { plainName } from "../../../../pkg/storage/values/stored.js";
-import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
-import type { Io } from "../../io.js";
+} from "../../../../pkg/database/transfer/index.ts";
+import { systemClock, systemTimers } from "../../../../pkg/runtime/node/time.ts";
+import { plainName } from "../../../../pkg/storage/values/stored.ts";
+import { Client, type ClientOptions, hintFor, type SendOptions } from "../../client.ts";
+import { Failure } from "../../failure.ts";
+import type { Io } from "../../io.ts";
 
 const QUERY_API = "/db/neo4j/query/v2";
 /** The node's limit for a write, and the time to transfer the request. */
@@ -123,9 +123,9 @@ class RemoteDatabase implements Database {
 
   async connectSql(): Promise<SqlClient> {
     const [{ discoverSql }, { configOf }, { connectSql }] = await Promise.all([
-      import("../../shell/sql/discovery.js"),
-      import("../../shell/sql/sql-connection.js"),
-      import("../../../../pkg/database/transfer/sql-client.js"),
+      import("../../shell/sql/discovery.ts"),
+      import("../../shell/sql/sql-connection.ts"),
+      import("../../../../pkg/database/transfer/sql-client.ts"),
     ]);
     try {
       const found = await discoverSql(

@@ -1,11 +1,11 @@
 import type { Command } from "commander";
-import { type CallOptions, Client, type ClientOptions, type Json } from "../../client.js";
-import { usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { type CommandResult, type Print, table } from "../../output.js";
-import { pathSegment } from "../../path-segment.js";
-import { list, object, responseResult, show, unexpected } from "../../response-fields.js";
-import { readPassword } from "./read-password.js";
+import { type CallOptions, Client, type ClientOptions, type Json } from "../../client.ts";
+import { usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { type CommandResult, type Print, table } from "../../output.ts";
+import { pathSegment } from "../../path-segment.ts";
+import { list, object, responseResult, show, unexpected } from "../../response-fields.ts";
+import { readPassword } from "./read-password.ts";
 
 const PATH = "/admin/users";
 const ROLES = "monitor, read, write, admin or backup";

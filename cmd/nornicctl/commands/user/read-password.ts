@@ -1,9 +1,9 @@
 import { isUtf8 } from "node:buffer";
 import { createReadStream } from "node:fs";
 import { createInterface } from "node:readline";
-import { messageOf } from "../../../../pkg/base/message-of.js";
-import { type Failure, usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
+import { messageOf } from "../../../../pkg/base/message-of.ts";
+import { type Failure, usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
 
 /** Far above the longest password, so that a wrong file is not read to its end. */
 const INPUT_BYTES_MAX = 64 * 1024;

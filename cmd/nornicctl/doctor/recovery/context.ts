@@ -1,9 +1,9 @@
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import type { Client, ClientOptions } from "../../client.js";
-import type { StateOptions } from "../../commands/stopped-state.js";
-import type { Io } from "../../io.js";
-import type { SettingsOptions } from "../../settings.js";
-import type { NodeExamination } from "../problems.js";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import type { Client, ClientOptions } from "../../client.ts";
+import type { StateOptions } from "../../commands/stopped-state.ts";
+import type { Io } from "../../io.ts";
+import type { SettingsOptions } from "../../settings.ts";
+import type { NodeExamination } from "../problems.ts";
 
 export interface DoctorOptions extends SettingsOptions, StateOptions, ClientOptions {
   readonly yes?: boolean | undefined;

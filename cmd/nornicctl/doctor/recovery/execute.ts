@@ -1,9 +1,9 @@
-import { EXIT } from "../../../exit-codes.js";
-import { toFailure } from "../../failure.js";
-import type { CommandResult } from "../../output.js";
-import type { Context } from "./context.js";
-import { endpointOf } from "./diagnose.js";
-import { commandLine, type Step } from "./plan.js";
+import { EXIT } from "../../../exit-codes.ts";
+import { toFailure } from "../../failure.ts";
+import type { CommandResult } from "../../output.ts";
+import type { Context } from "./context.ts";
+import { endpointOf } from "./diagnose.ts";
+import { commandLine, type Step } from "./plan.ts";
 
 /** Runs a `nornicctl` command line in this process. */
 export type RunCommand = (args: readonly string[]) => Promise<CommandResult>;

@@ -1,9 +1,9 @@
-import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
-import { BoundFiles } from "../../../../pkg/replication/abort/bound-files.js";
-import { readProgress } from "../../../../pkg/replication/skip/apply-progress.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { AFTER_WAIVER } from "../../commands/skip-entry.js";
-import { onFiles, type Plan } from "./plan.js";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.ts";
+import { BoundFiles } from "../../../../pkg/replication/abort/bound-files.ts";
+import { readProgress } from "../../../../pkg/replication/skip/apply-progress.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { AFTER_WAIVER } from "../../commands/skip-entry.ts";
+import { onFiles, type Plan } from "./plan.ts";
 
 /** Plans for the commands that throw, and whose outcome on a former leader is unknown. */
 export function planUndecided({ replicationDir }: DataDirectories): Plan | undefined {

@@ -1,9 +1,9 @@
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import { describeConflict } from "../../../../pkg/replication/history/index.js";
-import { ownText, type Sides } from "../../commands/rejoin/sides.js";
-import { rangeText } from "../../output.js";
-import { NOTHING, onFiles, type Plan, type Remedy } from "./plan.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import { describeConflict } from "../../../../pkg/replication/history/index.ts";
+import { ownText, type Sides } from "../../commands/rejoin/sides.ts";
+import { rangeText } from "../../output.ts";
+import { NOTHING, onFiles, type Plan, type Remedy } from "./plan.ts";
 
 export const REJOIN = onFiles("rejoin", "--yes");
 

@@ -1,11 +1,11 @@
 /** The plans for `--lost`. No node can tell a lost peer from an unreachable one. */
 
-import { formatList } from "../../../../pkg/base/index.js";
-import type { Json } from "../../client.js";
-import { expandRegions, requireKnown } from "../../commands/recover/lost-names.js";
-import { list, show } from "../../response-fields.js";
-import type { RunningNode } from "./context.js";
-import { NOTHING, online, type Plan, refusal } from "./plan.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import type { Json } from "../../client.ts";
+import { expandRegions, requireKnown } from "../../commands/recover/lost-names.ts";
+import { list, show } from "../../response-fields.ts";
+import type { RunningNode } from "./context.ts";
+import { NOTHING, online, type Plan, refusal } from "./plan.ts";
 
 const problemOf = (lost: readonly string[]): string => `declared lost: ${formatList(lost)}`;
 

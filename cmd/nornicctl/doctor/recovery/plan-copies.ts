@@ -1,28 +1,28 @@
 /** Decides from an inventory whether a stopped node needs recovery, and who must choose. Pure. */
 
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
 import {
   compareHistories,
   HISTORY_RULES,
   type History,
   isDivergent,
-} from "../../../../pkg/replication/history/index.js";
-import { BACKUP, type Copy } from "../../../../pkg/wiring/copies/copy.js";
+} from "../../../../pkg/replication/history/index.ts";
+import { BACKUP, type Copy } from "../../../../pkg/wiring/copies/copy.ts";
 import {
   copiesOf,
   type Inventory,
   reasonsToChoose,
   unreadableBeyond,
-} from "../../../../pkg/wiring/copies/inventory.js";
-import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
-import { followsText, hasResponded } from "../../../../pkg/wiring/copies/pending-recovery.js";
-import { endOf, type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
-import { copiesText } from "../../commands/rebuild/chain-text.js";
-import { expandRegions, requireKnown } from "../../commands/recover/lost-names.js";
-import { type Plan, refusal, START } from "./plan.js";
-import { planPendingRecovery } from "./plan-pending.js";
-import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.js";
+} from "../../../../pkg/wiring/copies/inventory.ts";
+import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.ts";
+import { followsText, hasResponded } from "../../../../pkg/wiring/copies/pending-recovery.ts";
+import { endOf, type Selection, selectChain } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { copiesText } from "../../commands/rebuild/chain-text.ts";
+import { expandRegions, requireKnown } from "../../commands/recover/lost-names.ts";
+import { type Plan, refusal, START } from "./plan.ts";
+import { planPendingRecovery } from "./plan-pending.ts";
+import { continueFrom, copyLeader, type Incident, repairInPlace } from "./remedies.ts";
 
 type Advice = Omit<Plan, "problem">;
 

@@ -1,19 +1,19 @@
 /** The plan for a node that `recover --lost` has changed, and that has not run since. Pure. */
 
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
 import {
   causesOf,
   findObstacles,
   type Obstacle,
   type PendingRecovery,
-} from "../../../../pkg/wiring/copies/pending-recovery.js";
-import { reconcile } from "../../../../pkg/wiring/copies/reconcile.js";
-import { lossesOf, selectChain } from "../../../../pkg/wiring/copies/select-chain.js";
-import { copiesText, lossText } from "../../commands/rebuild/chain-text.js";
-import { REJOIN } from "./fork.js";
-import { NOTHING, type Plan, type Remedy, START } from "./plan.js";
-import { afterRecovery, type Incident, recover } from "./remedies.js";
+} from "../../../../pkg/wiring/copies/pending-recovery.ts";
+import { reconcile } from "../../../../pkg/wiring/copies/reconcile.ts";
+import { lossesOf, selectChain } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { copiesText, lossText } from "../../commands/rebuild/chain-text.ts";
+import { REJOIN } from "./fork.ts";
+import { NOTHING, type Plan, type Remedy, START } from "./plan.ts";
+import { afterRecovery, type Incident, recover } from "./remedies.ts";
 
 const membersOf = (obstacles: readonly Obstacle[]): string[] => [
   ...new Set(obstacles.map(({ member }) => member)),

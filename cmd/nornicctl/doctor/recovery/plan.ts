@@ -1,8 +1,8 @@
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure, usageError } from "../../failure.js";
-import { table } from "../../output.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure, usageError } from "../../failure.ts";
+import { table } from "../../output.ts";
 
 /** A `nornicctl` command, which works on the node's files or calls the running node. */
 export interface Step {

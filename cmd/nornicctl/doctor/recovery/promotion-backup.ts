@@ -1,17 +1,17 @@
-import { sh } from "../../../../pkg/base/shell.js";
-import { walDirectory } from "../../../../pkg/data-dir/layout.js";
-import { readStoredHistory } from "../../../../pkg/replication/history/index.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import { readLog } from "../../../../pkg/wal/index.js";
-import { BACKUP } from "../../../../pkg/wiring/copies/copy.js";
-import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.js";
-import { reconcile } from "../../../../pkg/wiring/copies/reconcile.js";
-import { lossesOf } from "../../../../pkg/wiring/copies/select-chain.js";
-import { lossText } from "../../commands/rebuild/chain-text.js";
-import { show } from "../../response-fields.js";
-import { directoriesOf } from "../../settings.js";
-import type { RunningNode } from "./context.js";
-import type { Plan } from "./plan.js";
+import { sh } from "../../../../pkg/base/shell.ts";
+import { walDirectory } from "../../../../pkg/data-dir/layout.ts";
+import { readStoredHistory } from "../../../../pkg/replication/history/index.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import { readLog } from "../../../../pkg/wal/index.ts";
+import { BACKUP } from "../../../../pkg/wiring/copies/copy.ts";
+import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.ts";
+import { reconcile } from "../../../../pkg/wiring/copies/reconcile.ts";
+import { lossesOf } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { lossText } from "../../commands/rebuild/chain-text.ts";
+import { show } from "../../response-fields.ts";
+import { directoriesOf } from "../../settings.ts";
+import type { RunningNode } from "./context.ts";
+import type { Plan } from "./plan.ts";
 
 /** NC-58: a forced promotion supersedes the backup, so a longer or unreadable one needs a choice. */
 export async function guardBackup(node: RunningNode, plan: Plan): Promise<Plan> {

@@ -1,20 +1,20 @@
 /** The commands that bring a stopped node to a selected chain. Pure. */
 
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
 import {
   compareHistories,
   EMPTY_HISTORY,
   isDivergent,
-} from "../../../../pkg/replication/history/index.js";
-import type { Copy } from "../../../../pkg/wiring/copies/copy.js";
-import { logContinuing } from "../../../../pkg/wiring/copies/extend-log.js";
-import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
-import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.js";
-import { lossesOf, type Selection } from "../../../../pkg/wiring/copies/select-chain.js";
-import { lossesText, lossText, operandsOf } from "../../commands/rebuild/chain-text.js";
-import { REJOIN } from "./fork.js";
-import { commandLine, NOTHING, onFiles, type Plan, type Remedy, START, type Step } from "./plan.js";
+} from "../../../../pkg/replication/history/index.ts";
+import type { Copy } from "../../../../pkg/wiring/copies/copy.ts";
+import { logContinuing } from "../../../../pkg/wiring/copies/extend-log.ts";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.ts";
+import type { PeerCopies } from "../../../../pkg/wiring/copies/peer-copies.ts";
+import { lossesOf, type Selection } from "../../../../pkg/wiring/copies/select-chain.ts";
+import { lossesText, lossText, operandsOf } from "../../commands/rebuild/chain-text.ts";
+import { REJOIN } from "./fork.ts";
+import { commandLine, NOTHING, onFiles, type Plan, type Remedy, START, type Step } from "./plan.ts";
 
 export interface Incident extends Inventory {
   /** The peers that the operator declares permanently lost. */

@@ -1,24 +1,24 @@
-import { formatList } from "../../../../pkg/base/index.js";
-import { sh } from "../../../../pkg/base/shell.js";
-import { needsAttention } from "../../../../pkg/replication/health/verdict.js";
+import { formatList } from "../../../../pkg/base/index.ts";
+import { sh } from "../../../../pkg/base/shell.ts";
+import { needsAttention } from "../../../../pkg/replication/health/verdict.ts";
 import type {
   HealthProblem,
   ProblemCode,
   RemedyCommand,
-} from "../../../../pkg/replication/problem.js";
-import { configuredPeers } from "../../../../pkg/wiring/survey-members.js";
-import { changesText } from "../../commands/region-recovery.js";
-import { readSides } from "../../commands/rejoin/sides.js";
-import { isPending } from "../../commands/salvage.js";
-import { attributed } from "../../health-reports.js";
-import { list, object, show } from "../../response-fields.js";
-import { directoriesOf } from "../../settings.js";
-import type { RunningNode } from "./context.js";
-import { planFailedEntry } from "./failed-entry.js";
-import { planFork, REJOIN } from "./fork.js";
-import { planLossOnline } from "./lost.js";
-import { NOTHING, onFiles, online, type Plan, type Remedy } from "./plan.js";
-import { guardBackup } from "./promotion-backup.js";
+} from "../../../../pkg/replication/problem.ts";
+import { configuredPeers } from "../../../../pkg/wiring/survey-members.ts";
+import { changesText } from "../../commands/region-recovery.ts";
+import { readSides } from "../../commands/rejoin/sides.ts";
+import { isPending } from "../../commands/salvage.ts";
+import { attributed } from "../../health-reports.ts";
+import { list, object, show } from "../../response-fields.ts";
+import { directoriesOf } from "../../settings.ts";
+import type { RunningNode } from "./context.ts";
+import { planFailedEntry } from "./failed-entry.ts";
+import { planFork, REJOIN } from "./fork.ts";
+import { planLossOnline } from "./lost.ts";
+import { NOTHING, onFiles, online, type Plan, type Remedy } from "./plan.ts";
+import { guardBackup } from "./promotion-backup.ts";
 
 /** Adds to a remedy what its command would lose. Undefined if `doctor` cannot run it here. */
 type Assessment = Omit<Plan, "problem"> | undefined;

@@ -1,14 +1,14 @@
-import { sh } from "../../../../pkg/base/shell.js";
-import type { DataDirectories } from "../../../../pkg/data-dir/layout.js";
-import type { HistoryConflict } from "../../../../pkg/replication/health-types.js";
-import { readHistoryFile } from "../../../../pkg/replication/history/history-file.js";
-import { compareHistories, HISTORY_RULES } from "../../../../pkg/replication/history/index.js";
-import { forcedAfter } from "../../../../pkg/replication/history/supersession.js";
-import type { FileSystem } from "../../../../pkg/runtime/index.js";
-import type { Inventory } from "../../../../pkg/wiring/copies/inventory.js";
-import { readSides } from "../../commands/rejoin/sides.js";
-import { planFork } from "./fork.js";
-import type { Plan } from "./plan.js";
+import { sh } from "../../../../pkg/base/shell.ts";
+import type { DataDirectories } from "../../../../pkg/data-dir/layout.ts";
+import type { HistoryConflict } from "../../../../pkg/replication/health-types.ts";
+import { readHistoryFile } from "../../../../pkg/replication/history/history-file.ts";
+import { compareHistories, HISTORY_RULES } from "../../../../pkg/replication/history/index.ts";
+import { forcedAfter } from "../../../../pkg/replication/history/supersession.ts";
+import type { FileSystem } from "../../../../pkg/runtime/index.ts";
+import type { Inventory } from "../../../../pkg/wiring/copies/inventory.ts";
+import { readSides } from "../../commands/rejoin/sides.ts";
+import { planFork } from "./fork.ts";
+import type { Plan } from "./plan.ts";
 
 /** Plans for the forks that a stopped node has recorded, or that an operator has since made. */
 export function planStoppedFork(

@@ -1,31 +1,31 @@
 import { existsSync } from "node:fs";
 import { join } from "node:path";
-import { resolveIdentity } from "../../../../pkg/data-dir/identity.js";
-import { pendingRejoin } from "../../../../pkg/data-dir/rejoin.js";
-import { ReplicationError } from "../../../../pkg/replication/errors.js";
-import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.js";
-import type { LogView } from "../../../../pkg/wal/index.js";
-import { type Inventory, verifyBackup } from "../../../../pkg/wiring/copies/inventory.js";
-import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.js";
-import { toHaSetup } from "../../../../pkg/wiring/modes/ha-setup.js";
-import { checkModeChange } from "../../../../pkg/wiring/modes/mode-change.js";
-import { toNodeSetup } from "../../../../pkg/wiring/modes/node-setup.js";
-import { nodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { setAsideDirectories } from "../../commands/rebuild/local-copies.js";
+import { resolveIdentity } from "../../../../pkg/data-dir/identity.ts";
+import { pendingRejoin } from "../../../../pkg/data-dir/rejoin.ts";
+import { ReplicationError } from "../../../../pkg/replication/errors.ts";
+import { nodeFileSystem } from "../../../../pkg/runtime/node/file-system.ts";
+import type { LogView } from "../../../../pkg/wal/index.ts";
+import { type Inventory, verifyBackup } from "../../../../pkg/wiring/copies/inventory.ts";
+import { withBackupCopies } from "../../../../pkg/wiring/copies/open-backup-copies.ts";
+import { toHaSetup } from "../../../../pkg/wiring/modes/ha-setup.ts";
+import { checkModeChange } from "../../../../pkg/wiring/modes/mode-change.ts";
+import { toNodeSetup } from "../../../../pkg/wiring/modes/node-setup.ts";
+import { nodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { setAsideDirectories } from "../../commands/rebuild/local-copies.ts";
 import {
   storedMembership,
   takeInventory,
   withPeers,
   withSetAside,
-} from "../../commands/rebuild/take-inventory.js";
-import { corruptIdentityFiles } from "../../commands/repair-identity.js";
-import { directoriesOf } from "../../settings.js";
-import type { Context } from "./context.js";
-import { planFailedEntry } from "./failed-entry.js";
-import { REJOIN } from "./fork.js";
-import { NOTHING, onFiles, type Plan, refusal, START } from "./plan.js";
-import { planCopies, planUnreadableBackup } from "./plan-copies.js";
-import { planStoppedFork } from "./stopped-fork.js";
+} from "../../commands/rebuild/take-inventory.ts";
+import { corruptIdentityFiles } from "../../commands/repair-identity.ts";
+import { directoriesOf } from "../../settings.ts";
+import type { Context } from "./context.ts";
+import { planFailedEntry } from "./failed-entry.ts";
+import { REJOIN } from "./fork.ts";
+import { NOTHING, onFiles, type Plan, refusal, START } from "./plan.ts";
+import { planCopies, planUnreadableBackup } from "./plan-copies.ts";
+import { planStoppedFork } from "./stopped-fork.ts";
 
 /** Plans from the files of a stopped node, from its backup, and from what its peers report. */
 export async function planStopped(context: Context): Promise<Plan | undefined> {

@@ -6,10 +6,10 @@ import neo4j, {
   type Session,
   type Transaction,
 } from "neo4j-driver";
-import { printable, printableLines } from "../../../../pkg/base/printable.js";
-import { VERSION } from "../../../../pkg/base/version.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { printable, printableLines } from "../../../../pkg/base/printable.ts";
+import { VERSION } from "../../../../pkg/base/version.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 

@@ -3,11 +3,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { generate } from "selfsigned";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { loadConfig } from "../../../../pkg/config/index.js";
-import { startServer } from "../../../../pkg/database/server/index.js";
-import { silentLogger } from "../../../../pkg/runtime/index.js";
-import { run } from "../../../../test/support/nornicctl.js";
-import { startTestServer, type TestServer } from "../../../testing/index.js";
+import { loadConfig } from "../../../../pkg/config/index.ts";
+import { startServer } from "../../../../pkg/database/server/index.ts";
+import { silentLogger } from "../../../../pkg/runtime/index.ts";
+import { run } from "../../../../test/support/nornicctl.ts";
+import { startTestServer, type TestServer } from "../../../testing/index.ts";
 
 let server: TestServer;
 beforeAll(async () => {

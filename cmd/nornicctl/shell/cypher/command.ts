@@ -1,17 +1,17 @@
 import { homedir } from "node:os";
 import path from "node:path";
-import { EXIT } from "../../../exit-codes.js";
-import { Client, type ClientOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
-import { requireGraph } from "../../graph-only.js";
-import type { Io } from "../../io.js";
-import { checkOneSource, openTransactionError, standardInput } from "../commands.js";
-import { History } from "../history.js";
-import { checkEncoding } from "../input-encoding.js";
-import type { Format } from "../printers.js";
-import { BoltConnection } from "./bolt-connection.js";
-import { CypherSession } from "./cypher-session.js";
-import { runShell } from "./repl.js";
+import { EXIT } from "../../../exit-codes.ts";
+import { Client, type ClientOptions } from "../../client.ts";
+import { Failure } from "../../failure.ts";
+import { requireGraph } from "../../graph-only.ts";
+import type { Io } from "../../io.ts";
+import { checkOneSource, openTransactionError, standardInput } from "../commands.ts";
+import { History } from "../history.ts";
+import { checkEncoding } from "../input-encoding.ts";
+import type { Format } from "../printers.ts";
+import { BoltConnection } from "./bolt-connection.ts";
+import { CypherSession } from "./cypher-session.ts";
+import { runShell } from "./repl.ts";
 
 export interface CypherOptions extends ClientOptions {
   readonly format: Format;

@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { complete } from "./completion.js";
+import { complete } from "./completion.ts";
 
 const names = {
   labels: ["Person", "Place", "Blog post"],

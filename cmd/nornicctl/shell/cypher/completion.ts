@@ -1,4 +1,4 @@
-import { nameText } from "../values.js";
+import { nameText } from "../values.ts";
 
 /** The names available for completion. */
 export interface Names {

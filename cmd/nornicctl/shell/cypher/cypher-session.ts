@@ -1,27 +1,27 @@
 import type { Plan, ProfiledPlan, ResultSummary } from "neo4j-driver";
-import { printableLines } from "../../../../pkg/base/printable.js";
+import { printableLines } from "../../../../pkg/base/printable.ts";
 import {
   CypherStatementSplitter,
   type ShellInput,
-} from "../../../../pkg/database/transfer/script/cypher-splitter.js";
+} from "../../../../pkg/database/transfer/script/cypher-splitter.ts";
 import {
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
   usedDatabase,
   withAliases,
-} from "../../../../pkg/database/transfer/script/shell-commands.js";
-import { usageError } from "../../failure.js";
-import type { Io } from "../../io.js";
-import { table } from "../../output.js";
-import { ShellSession, unknownCommand } from "../commands.js";
-import { scriptLines } from "../input-encoding.js";
-import { FORMATS, type Format, printerOf } from "../printers.js";
-import { TableRenderer } from "../table.js";
-import { nameText, valueText } from "../values.js";
-import type { BoltConnection } from "./bolt-connection.js";
-import type { Names } from "./completion.js";
-import { parseParameter } from "./parameters.js";
+} from "../../../../pkg/database/transfer/script/shell-commands.ts";
+import { usageError } from "../../failure.ts";
+import type { Io } from "../../io.ts";
+import { table } from "../../output.ts";
+import { ShellSession, unknownCommand } from "../commands.ts";
+import { scriptLines } from "../input-encoding.ts";
+import { FORMATS, type Format, printerOf } from "../printers.ts";
+import { TableRenderer } from "../table.ts";
+import { nameText, valueText } from "../values.ts";
+import type { BoltConnection } from "./bolt-connection.ts";
+import type { Names } from "./completion.ts";
+import { parseParameter } from "./parameters.ts";
 
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;

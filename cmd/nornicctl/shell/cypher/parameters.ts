@@ -1,5 +1,5 @@
-import { PARAMETER_ASSIGNMENT } from "../../../../pkg/database/transfer/script/shell-commands.js";
-import { type Failure, usageError } from "../../failure.js";
+import { PARAMETER_ASSIGNMENT } from "../../../../pkg/database/transfer/script/shell-commands.ts";
+import { type Failure, usageError } from "../../failure.ts";
 
 /** A parsed parameter: a literal value, or an expression that the server evaluates. */
 export type ParsedParameter =

@@ -2,15 +2,15 @@ import { createInterface, type Interface } from "node:readline";
 import {
   CypherStatementSplitter,
   type ShellInput,
-} from "../../../../pkg/database/transfer/script/cypher-splitter.js";
-import type { Failure } from "../../failure.js";
-import type { Terminal } from "../../io.js";
-import { greeting } from "../commands.js";
-import { HISTORY_LINES_MAX, type History } from "../history.js";
-import { checkEncoding } from "../input-encoding.js";
-import type { BoltConnection } from "./bolt-connection.js";
-import { complete } from "./completion.js";
-import type { CypherSession } from "./cypher-session.js";
+} from "../../../../pkg/database/transfer/script/cypher-splitter.ts";
+import type { Failure } from "../../failure.ts";
+import type { Terminal } from "../../io.ts";
+import { greeting } from "../commands.ts";
+import { HISTORY_LINES_MAX, type History } from "../history.ts";
+import { checkEncoding } from "../input-encoding.ts";
+import type { BoltConnection } from "./bolt-connection.ts";
+import { complete } from "./completion.ts";
+import type { CypherSession } from "./cypher-session.ts";
 
 export interface ShellDeps {
   readonly session: CypherSession;

@@ -1,18 +1,18 @@
 import { homedir } from "node:os";
 import path from "node:path";
 import { createInterface } from "node:readline";
-import type { ClientOptions } from "../../client.js";
-import { Failure } from "../../failure.js";
-import type { Io, Terminal } from "../../io.js";
-import { checkOneSource, greeting, openTransactionError, standardInput } from "../commands.js";
-import { History } from "../history.js";
-import { checkEncoding } from "../input-encoding.js";
-import type { Format } from "../printers.js";
-import { POSTGRESQL, type ShellConnection, SQLITE } from "./dialect.js";
-import { discoverHrana, discoverSql } from "./discovery.js";
-import { HranaConnection } from "./hrana-connection.js";
-import { SqlConnection } from "./sql-connection.js";
-import { SqlSession } from "./sql-session.js";
+import type { ClientOptions } from "../../client.ts";
+import { Failure } from "../../failure.ts";
+import type { Io, Terminal } from "../../io.ts";
+import { checkOneSource, greeting, openTransactionError, standardInput } from "../commands.ts";
+import { History } from "../history.ts";
+import { checkEncoding } from "../input-encoding.ts";
+import type { Format } from "../printers.ts";
+import { POSTGRESQL, type ShellConnection, SQLITE } from "./dialect.ts";
+import { discoverHrana, discoverSql } from "./discovery.ts";
+import { HranaConnection } from "./hrana-connection.ts";
+import { SqlConnection } from "./sql-connection.ts";
+import { SqlSession } from "./sql-session.ts";
 
 export interface SqlOptions extends ClientOptions {
   readonly format: Format;

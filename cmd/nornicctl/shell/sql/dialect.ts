@@ -1,7 +1,7 @@
-import { sqlString } from "../../../../pkg/database/transfer/quoting.js";
-import { SqlStatementSplitter } from "../../../../pkg/database/transfer/script/sql-splitter.js";
-import type { SqlConnection } from "./sql-connection.js";
-import { SqliteSplitter } from "./sqlite-splitter.js";
+import { sqlString } from "../../../../pkg/database/transfer/quoting.ts";
+import { SqlStatementSplitter } from "../../../../pkg/database/transfer/script/sql-splitter.ts";
+import type { SqlConnection } from "./sql-connection.ts";
+import { SqliteSplitter } from "./sqlite-splitter.ts";
 
 export type Splitter = Pick<SqlStatementSplitter, keyof SqlStatementSplitter>;
 export type ShellConnection = Pick<SqlConnection, "run" | "cancel" | "close" | "isInTransaction">;

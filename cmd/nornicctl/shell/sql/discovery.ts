@@ -1,11 +1,11 @@
-import { readText } from "../../../../pkg/config/read-text.js";
-import { EXIT } from "../../../exit-codes.js";
-import { Client, type ClientOptions } from "../../client.js";
-import { Failure, usageError } from "../../failure.js";
-import { requireGraph } from "../../graph-only.js";
-import { hranaClient } from "../../hrana-client.js";
-import type { Io } from "../../io.js";
-import type { SqlAddress, SqlConnectionOptions } from "./sql-connection.js";
+import { readText } from "../../../../pkg/config/read-text.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { Client, type ClientOptions } from "../../client.ts";
+import { Failure, usageError } from "../../failure.ts";
+import { requireGraph } from "../../graph-only.ts";
+import { hranaClient } from "../../hrana-client.ts";
+import type { Io } from "../../io.ts";
+import type { SqlAddress, SqlConnectionOptions } from "./sql-connection.ts";
 
 /** The addresses, credentials and certificates for a SQL connection. */
 export async function discoverSql(

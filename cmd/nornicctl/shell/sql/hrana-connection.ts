@@ -1,9 +1,9 @@
-import { printableLines } from "../../../../pkg/base/printable.js";
-import { EXIT } from "../../../exit-codes.js";
-import { type Client, hintFor, textOf } from "../../client.js";
-import { Failure } from "../../failure.js";
-import type { ShellConnection } from "./dialect.js";
-import type { ResultSink } from "./sql-connection.js";
+import { printableLines } from "../../../../pkg/base/printable.ts";
+import { EXIT } from "../../../exit-codes.ts";
+import { type Client, hintFor, textOf } from "../../client.ts";
+import { Failure } from "../../failure.ts";
+import type { ShellConnection } from "./dialect.ts";
+import type { ResultSink } from "./sql-connection.ts";
 
 /** The PostgreSQL types by which the printer tells numbers from text. */
 const NUMERIC = 1700;

@@ -1,7 +1,7 @@
-import { findRoundedInteger } from "../../../../pkg/base/index.js";
-import type { Io } from "../../io.js";
-import { type Format, type Printer, printerOf } from "../printers.js";
-import type { Column, ResultSink } from "./sql-connection.js";
+import { findRoundedInteger } from "../../../../pkg/base/index.ts";
+import type { Io } from "../../io.ts";
+import { type Format, type Printer, printerOf } from "../printers.ts";
+import type { Column, ResultSink } from "./sql-connection.ts";
 
 /** Output is buffered up to this size. */
 const OUTPUT_BUFFER_CHARS = 65_536;

@@ -1,10 +1,10 @@
 import { connect } from "node:net";
 import pg from "pg";
 import { DatabaseError, serialize } from "pg-protocol";
-import { printable, printableLines } from "../../../../pkg/base/printable.js";
-import { connectionReason } from "../../../../pkg/runtime/node/system-error.js";
-import { EXIT, type ExitCode } from "../../../exit-codes.js";
-import { Failure } from "../../failure.js";
+import { printable, printableLines } from "../../../../pkg/base/printable.ts";
+import { connectionReason } from "../../../../pkg/runtime/node/system-error.ts";
+import { EXIT, type ExitCode } from "../../../exit-codes.ts";
+import { Failure } from "../../failure.ts";
 
 const CONNECT_TIMEOUT_MS = 10_000;
 

@@ -1,15 +1,15 @@
 import {
   splitCommand,
   withAliases,
-} from "../../../../pkg/database/transfer/script/shell-commands.js";
-import type { SqlStatement } from "../../../../pkg/database/transfer/script/sql-splitter.js";
-import type { Io } from "../../io.js";
-import { table } from "../../output.js";
-import { ShellSession, unknownCommand } from "../commands.js";
-import { scriptLines } from "../input-encoding.js";
-import type { Format } from "../printers.js";
-import type { Dialect, ShellConnection, Splitter } from "./dialect.js";
-import { ResultPrinter } from "./result-printer.js";
+} from "../../../../pkg/database/transfer/script/shell-commands.ts";
+import type { SqlStatement } from "../../../../pkg/database/transfer/script/sql-splitter.ts";
+import type { Io } from "../../io.ts";
+import { table } from "../../output.ts";
+import { ShellSession, unknownCommand } from "../commands.ts";
+import { scriptLines } from "../input-encoding.ts";
+import type { Format } from "../printers.ts";
+import type { Dialect, ShellConnection, Splitter } from "./dialect.ts";
+import { ResultPrinter } from "./result-printer.ts";
 
 const HELP = `A statement ends with ; and may span several lines. Ctrl-C cancels a query.\n${table([
   [":schema [NAME]", "lists the tables and views, or the columns of one; also \\d and \\dt"],

@@ -1,10 +1,10 @@
-import type { SqlStatement } from "../../../../pkg/database/transfer/script/sql-splitter.js";
+import type { SqlStatement } from "../../../../pkg/database/transfer/script/sql-splitter.ts";
 import {
   splitStatements,
   type Token,
   textOf,
   tokenize,
-} from "../../../../pkg/sqlite/sql/tokens.js";
+} from "../../../../pkg/sqlite/sql/tokens.ts";
 
 /** Splits lines into statements by SQLite's rules, under which a trigger contains semicolons. */
 export class SqliteSplitter {

@@ -1,21 +1,21 @@
 import type { FastifyInstance } from "fastify";
-import { type JsonValue, stringifyJson } from "../../../base/index.js";
-import { messageOf } from "../../../base/message-of.js";
-import { clusterProblems } from "../../../replication/health/cluster.js";
-import { READ_LEVELS } from "../../../replication/replicator.js";
-import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/requests.js";
-import { auditEntry } from "../audit.js";
-import type { AdminContext } from "../context.js";
-import { idempotencyKey } from "../headers.js";
-import { objectBody, rejectUnknownFields } from "../object-body.js";
-import { principalOf, throwIfRevoked } from "../principal.js";
-import { enumParam, stringParam } from "../query-string.js";
-import { sendJson } from "../response.js";
-import { openStream } from "../response-stream.js";
-import { addRoute } from "../route.js";
-import { ANY, object, string, WRITE_HEADERS } from "../schemas.js";
-import { applicationReports, withApplication } from "./application-body.js";
-import { clusterStatus, members, problemsBody, raftState, replicationLag } from "./health-body.js";
+import { type JsonValue, stringifyJson } from "../../../base/index.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { clusterProblems } from "../../../replication/health/cluster.ts";
+import { READ_LEVELS } from "../../../replication/replicator.ts";
+import { ADMIN_COMMANDS, type AdminAction, routesOf } from "../../../replication/requests.ts";
+import { auditEntry } from "../audit.ts";
+import type { AdminContext } from "../context.ts";
+import { idempotencyKey } from "../headers.ts";
+import { objectBody, rejectUnknownFields } from "../object-body.ts";
+import { principalOf, throwIfRevoked } from "../principal.ts";
+import { enumParam, stringParam } from "../query-string.ts";
+import { sendJson } from "../response.ts";
+import { openStream } from "../response-stream.ts";
+import { addRoute } from "../route.ts";
+import { ANY, object, string, WRITE_HEADERS } from "../schemas.ts";
+import { applicationReports, withApplication } from "./application-body.ts";
+import { clusterStatus, members, problemsBody, raftState, replicationLag } from "./health-body.ts";
 
 const READ_ROUTE = { method: "GET", role: "monitor", responses: { 200: ANY } } as const;
 

@@ -1,5 +1,5 @@
-import type { ClusterApplication } from "../../../replication/client/cluster-application.js";
-import type { Health } from "../../../replication/index.js";
+import type { ClusterApplication } from "../../../replication/client/cluster-application.ts";
+import type { Health } from "../../../replication/index.ts";
 
 /** Adds the application of `run` to a response and to its members, if the cluster has one. */
 export function withApplication<Body extends { readonly members: readonly { id: string }[] }>(

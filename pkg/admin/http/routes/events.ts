@@ -1,13 +1,13 @@
 import type { IncomingMessage } from "node:http";
 import type { Duplex } from "node:stream";
 import { type WebSocket, WebSocketServer } from "ws";
-import { stringifyJson } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Principal } from "../../auth/principal.js";
-import { originOf } from "../audit.js";
-import type { AdminContext } from "../context.js";
-import { endWithProblem } from "../response.js";
-import { replicationHealth } from "./health-body.js";
+import { stringifyJson } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Principal } from "../../auth/principal.ts";
+import { originOf } from "../audit.ts";
+import type { AdminContext } from "../context.ts";
+import { endWithProblem } from "../response.ts";
+import { replicationHealth } from "./health-body.ts";
 
 /** Serves `WS /events`: the node's current state, then one JSON message per event. */
 export class EventSockets {

@@ -1,5 +1,5 @@
-import type { Health } from "../../../replication/index.js";
-import type { HealthProblem } from "../../../replication/problem.js";
+import type { Health } from "../../../replication/index.ts";
+import type { HealthProblem } from "../../../replication/problem.ts";
 
 /** The `replication` object of `/health`, with the field names of the original NornicDB. */
 export function replicationHealth(health: Health) {

@@ -1,10 +1,10 @@
 import type { FastifyInstance } from "fastify";
-import { type ProbeResult, probe } from "../../listeners/probes.js";
-import type { AdminContext } from "../context.js";
-import { sendJson } from "../response.js";
-import { addRoute, type RouteCall } from "../route.js";
-import { ANY, type Schema } from "../schemas.js";
-import { replicationHealth } from "./health-body.js";
+import { type ProbeResult, probe } from "../../listeners/probes.ts";
+import type { AdminContext } from "../context.ts";
+import { sendJson } from "../response.ts";
+import { addRoute, type RouteCall } from "../route.ts";
+import { ANY, type Schema } from "../schemas.ts";
+import { replicationHealth } from "./health-body.ts";
 
 const HEALTH_RESPONSES = { 200: ANY, 503: ANY };
 const open = {

@@ -1,5 +1,5 @@
-import { BACKUP_LIMITS } from "../../limits.js";
-import type { Base, OwnershipState, Readmission, Survey, TimelineRecord } from "./state.js";
+import { BACKUP_LIMITS } from "../../limits.ts";
+import type { Base, OwnershipState, Readmission, Survey, TimelineRecord } from "./state.ts";
 
 /** The requests that a writer needs to respond to a probe, in multiples of a survey's duration. */
 const RESPONSE_SURVEYS = 6;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { BACKUP_LIMITS } from "../../limits.js";
-import { HANDOVER_RULES } from "./rules.js";
+import { BACKUP_LIMITS } from "../../limits.ts";
+import { HANDOVER_RULES } from "./rules.ts";
 import {
   type Claim,
   EMPTY_NODE,
@@ -11,8 +11,8 @@ import {
   startingState,
   type TimelineRecord,
   type Transition,
-} from "./state.js";
-import { stepOwnership } from "./step.js";
+} from "./state.ts";
+import { stepOwnership } from "./step.ts";
 
 const { silenceMs, reprobeMs } = BACKUP_LIMITS;
 const HOLD_MS = 60_000;

@@ -1,6 +1,6 @@
-import { invariant } from "../../../base/index.js";
-import { BACKUP_LIMITS } from "../../limits.js";
-import { HANDOVER_RULES } from "./rules.js";
+import { invariant } from "../../../base/index.ts";
+import { BACKUP_LIMITS } from "../../limits.ts";
+import { HANDOVER_RULES } from "./rules.ts";
 import {
   type Claim,
   type OwnershipEffect,
@@ -12,7 +12,7 @@ import {
   type Survey,
   type Transition,
   WHOLE_TIMELINE,
-} from "./state.js";
+} from "./state.ts";
 
 type PhaseOf<Name> = Phase & { readonly name: Name };
 

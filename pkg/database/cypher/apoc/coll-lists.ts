@@ -1,15 +1,15 @@
 /** The functions and procedures of `apoc.coll` that rearrange a list by position. */
 
-import { float, isList, toNumber, typeName, type Value } from "../../../storage/values/index.js";
-import { ListBuilder } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { ANY, LIST } from "../types.js";
-import { equalTo } from "./coll-sets.js";
-import { truncated } from "./coll-statistics.js";
-import { badArgument } from "./config.js";
-import { apocFunction, apocProcedure, type List, volatile } from "./define.js";
+import { float, isList, toNumber, typeName, type Value } from "../../../storage/values/index.ts";
+import { ListBuilder } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { ANY, LIST } from "../types.ts";
+import { equalTo } from "./coll-sets.ts";
+import { truncated } from "./coll-statistics.ts";
+import { badArgument } from "./config.ts";
+import { apocFunction, apocProcedure, type List, volatile } from "./define.ts";
 
 const zip = (left: List, right: List): List => left.map((item, at) => [item, right[at] ?? null]);
 

@@ -3,11 +3,11 @@
  * them in the order of their first occurrence.
  */
 
-import { groupingKey, type Value } from "../../../storage/values/index.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { BOOLEAN, INTEGER, LIST, MAP } from "../types.js";
-import { apocFunction, type List, mapOf, withAlias } from "./define.js";
-import { textOf } from "./value-text.js";
+import { groupingKey, type Value } from "../../../storage/values/index.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { BOOLEAN, INTEGER, LIST, MAP } from "../types.ts";
+import { apocFunction, type List, mapOf, withAlias } from "./define.ts";
+import { textOf } from "./value-text.ts";
 
 interface Frequency {
   readonly item: Value;

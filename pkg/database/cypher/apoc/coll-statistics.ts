@@ -11,12 +11,12 @@ import {
   toNumber,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { ANY, FLOAT, INTEGER, LIST, NUMBER } from "../types.js";
-import { badArgument, Config } from "./config.js";
-import { apocFunction, type List, NO_ENTRIES, propertiesOf } from "./define.js";
-import { localeOf } from "./value-text.js";
+} from "../../../storage/values/index.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { ANY, FLOAT, INTEGER, LIST, NUMBER } from "../types.ts";
+import { badArgument, Config } from "./config.ts";
+import { apocFunction, type List, NO_ENTRIES, propertiesOf } from "./define.ts";
+import { localeOf } from "./value-text.ts";
 
 type Numbers = readonly (Integer | Float)[];
 

@@ -6,9 +6,9 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ProcedureField } from "../context.js";
-import { type CypherError, runtimeError } from "../errors.js";
+} from "../../../storage/values/index.ts";
+import type { ProcedureField } from "../context.ts";
+import { type CypherError, runtimeError } from "../errors.ts";
 
 /** An optional argument whose default is the empty map. */
 export const optionalMap = (name: string): ProcedureField => ({

@@ -1,11 +1,11 @@
 /** `apoc.util`: calls that fail or delay a statement. */
 
-import { isList, scalarToString, type Value } from "../../../storage/values/index.js";
-import { CypherError } from "../errors.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { BOOLEAN } from "../types.js";
-import { badArgument, fields } from "./config.js";
+import { isList, scalarToString, type Value } from "../../../storage/values/index.ts";
+import { CypherError } from "../errors.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { BOOLEAN } from "../types.ts";
+import { badArgument, fields } from "./config.ts";
 
 /** `@neo4j/graphql` recognizes an authorization failure by this exact prefix. */
 const failed = (message: Value, values: Value) =>

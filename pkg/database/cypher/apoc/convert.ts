@@ -7,18 +7,18 @@ import {
   PathValue,
   typeName,
   type Value,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { ANY, EDGE, LIST, MAP, NODE, STRING, type StaticType } from "../types.js";
-import { distinct } from "./coll-sets.js";
-import { badArgument } from "./config.js";
-import { patched } from "./create.js";
-import { apocFunction, apocProcedure, type List, propertiesOf, writing } from "./define.js";
-import { selectPath } from "./json-path.js";
-import { readJson, writeJson } from "./json-text.js";
-import { elementsOf, sortedEntries } from "./value-text.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { ANY, EDGE, LIST, MAP, NODE, STRING, type StaticType } from "../types.ts";
+import { distinct } from "./coll-sets.ts";
+import { badArgument } from "./config.ts";
+import { patched } from "./create.ts";
+import { apocFunction, apocProcedure, type List, propertiesOf, writing } from "./define.ts";
+import { selectPath } from "./json-path.ts";
+import { readJson, writeJson } from "./json-text.ts";
+import { elementsOf, sortedEntries } from "./value-text.ts";
 
 function toList(value: Value): List {
   if (value instanceof PathValue) return elementsOf(value);

@@ -1,6 +1,6 @@
 /** `apoc.create`: writes whose labels, types and keys are values; virtual entities; UUIDs. */
 
-import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
+import type { EntityKind, Key } from "../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   isList,
@@ -8,26 +8,26 @@ import {
   PathValue,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { checkedProperties, withoutNulls } from "../executor/property-values.js";
-import type { ExecutionState } from "../executor/state.js";
+} from "../../../storage/values/index.ts";
+import { checkedProperties, withoutNulls } from "../executor/property-values.ts";
+import type { ExecutionState } from "../executor/state.ts";
 import {
   changeLabels,
   createEdge,
   createNode,
   entryOf,
   patchProperties,
-} from "../executor/writes.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { randomUuid } from "../functions/mathematics.js";
-import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
-import type { Procedure } from "../procedure.js";
-import { EDGE, NODE, STRING } from "../types.js";
-import { badArgument, checkName } from "./config.js";
-import { apocFunction, apocProcedure, NO_ENTRIES, type Rows, volatile, writing } from "./define.js";
-import { resolveEntities, resolveNodes } from "./graph-access.js";
-import { fromLists } from "./map.js";
-import { refuseVirtual, virtualEdge, virtualNode } from "./virtual.js";
+} from "../executor/writes.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { randomUuid } from "../functions/mathematics.ts";
+import type { EdgeEntry, NodeEntry } from "../graph/entries.ts";
+import type { Procedure } from "../procedure.ts";
+import { EDGE, NODE, STRING } from "../types.ts";
+import { badArgument, checkName } from "./config.ts";
+import { apocFunction, apocProcedure, NO_ENTRIES, type Rows, volatile, writing } from "./define.ts";
+import { resolveEntities, resolveNodes } from "./graph-access.ts";
+import { fromLists } from "./map.ts";
+import { refuseVirtual, virtualEdge, virtualNode } from "./virtual.ts";
 
 type Names = readonly string[] | null;
 

@@ -1,7 +1,7 @@
 /** `apoc.date.convertFormat`: named ISO formats, and the numeric fields of Java's date patterns. */
 
-import { parseTemporal, scalarToString } from "../../../storage/values/index.js";
-import { badArgument } from "./config.js";
+import { parseTemporal, scalarToString } from "../../../storage/values/index.ts";
+import { badArgument } from "./config.ts";
 
 /** Converts from the `toString` form of a datetime, `2026-05-01T10:00:00+02:00[Europe/Paris]`. */
 type Format = (text: string) => string;

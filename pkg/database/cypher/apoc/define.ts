@@ -10,14 +10,14 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ProcedureField } from "../context.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { kindsOf } from "../procedure-types.js";
-import { canBe, type StaticType, typeOfValue } from "../types.js";
-import { badArgument, fields } from "./config.js";
+} from "../../../storage/values/index.ts";
+import type { ProcedureField } from "../context.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { kindsOf } from "../procedure-types.ts";
+import { canBe, type StaticType, typeOfValue } from "../types.ts";
+import { badArgument, fields } from "./config.ts";
 
 export type List = readonly Value[];
 /** The rows of a procedure; null is a pause. */

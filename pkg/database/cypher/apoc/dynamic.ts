@@ -1,12 +1,12 @@
 /** `apoc.when`, `apoc.case`, `apoc.do` and `apoc.cypher`: statements that are given as strings. */
 
-import type { Value, ValueMap } from "../../../storage/values/index.js";
-import { ListBuilder } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { ANY, LIST } from "../types.js";
-import { badArgument } from "./config.js";
+import type { Value, ValueMap } from "../../../storage/values/index.ts";
+import { ListBuilder } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { ANY, LIST } from "../types.ts";
+import { badArgument } from "./config.ts";
 import {
   apocFunction,
   apocProcedure,
@@ -16,8 +16,8 @@ import {
   takingHandles,
   volatile,
   writing,
-} from "./define.js";
-import { nestedRows, prepareNested, quoted } from "./nested-query.js";
+} from "./define.ts";
+import { nestedRows, prepareNested, quoted } from "./nested-query.ts";
 
 /** Prefixes a statement with a WITH that declares each name as a variable. */
 export function declaring(names: Iterable<string>, prefix: string, text: string): string {

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { byteBudget } from "../../../base/index.js";
-import { float, type Value } from "../../../storage/values/index.js";
-import { APOC_PROCEDURES, CypherEngine } from "../index.js";
-import { APOC_FUNCTIONS } from "./functions.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { byteBudget } from "../../../base/index.ts";
+import { float, type Value } from "../../../storage/values/index.ts";
+import { APOC_PROCEDURES, CypherEngine } from "../index.ts";
+import { APOC_FUNCTIONS } from "./functions.ts";
 
 const engine = new CypherEngine({ procedures: APOC_PROCEDURES });
 const memory = { queryBytesMax: 2 ** 21, total: byteBudget(2 ** 30) };

@@ -1,23 +1,23 @@
-import type { FunctionDefinition } from "../functions/definition.js";
-import { STRING } from "../types.js";
-import { LIST_FUNCTIONS } from "./coll-lists.js";
-import { SET_FUNCTIONS } from "./coll-sets.js";
-import { STATISTICS_FUNCTIONS } from "./coll-statistics.js";
-import { VALIDATE_PREDICATE } from "./control.js";
-import { CONVERT_FUNCTIONS } from "./convert.js";
-import { CREATE_FUNCTIONS } from "./create.js";
-import { convertFormat } from "./date-format.js";
-import { apocFunction } from "./define.js";
-import { DYNAMIC_FUNCTIONS } from "./dynamic.js";
-import { MAP_FUNCTIONS } from "./map.js";
-import { NODE_COUNT } from "./meta-graph.js";
-import { TYPE_FUNCTIONS } from "./meta-types.js";
-import { PATH_FUNCTIONS } from "./paths.js";
-import { TEXT_FUNCTIONS } from "./text.js";
-import { ENCODING_FUNCTIONS } from "./text-encoding.js";
-import { PHONETIC_FUNCTIONS } from "./text-phonetic.js";
-import { REGEX_FUNCTIONS } from "./text-regex.js";
-import { SIMILARITY_FUNCTIONS } from "./text-similarity.js";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { STRING } from "../types.ts";
+import { LIST_FUNCTIONS } from "./coll-lists.ts";
+import { SET_FUNCTIONS } from "./coll-sets.ts";
+import { STATISTICS_FUNCTIONS } from "./coll-statistics.ts";
+import { VALIDATE_PREDICATE } from "./control.ts";
+import { CONVERT_FUNCTIONS } from "./convert.ts";
+import { CREATE_FUNCTIONS } from "./create.ts";
+import { convertFormat } from "./date-format.ts";
+import { apocFunction } from "./define.ts";
+import { DYNAMIC_FUNCTIONS } from "./dynamic.ts";
+import { MAP_FUNCTIONS } from "./map.ts";
+import { NODE_COUNT } from "./meta-graph.ts";
+import { TYPE_FUNCTIONS } from "./meta-types.ts";
+import { PATH_FUNCTIONS } from "./paths.ts";
+import { TEXT_FUNCTIONS } from "./text.ts";
+import { ENCODING_FUNCTIONS } from "./text-encoding.ts";
+import { PHONETIC_FUNCTIONS } from "./text-phonetic.ts";
+import { REGEX_FUNCTIONS } from "./text-regex.ts";
+import { SIMILARITY_FUNCTIONS } from "./text-similarity.ts";
 
 export const APOC_FUNCTIONS: readonly FunctionDefinition[] = [
   ...CONVERT_FUNCTIONS,

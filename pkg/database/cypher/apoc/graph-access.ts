@@ -1,6 +1,6 @@
 /** Reads of the graph that APOC procedures share. They see the transaction's own writes. */
 
-import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
+import type { EntityKind, Key } from "../../../storage/keyed-graph.ts";
 import {
   type EdgeValue,
   integerIfWhole,
@@ -9,13 +9,13 @@ import {
   type NodeValue,
   typeName,
   type Value,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import type { ExecutionState } from "../executor/state.js";
-import { Neighbors } from "../graph/neighbors.js";
-import type { Adjacency } from "../planner/plan.js";
-import { badArgument } from "./config.js";
-import { nestedValue, type Pausing } from "./nested-query.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { Neighbors } from "../graph/neighbors.ts";
+import type { Adjacency } from "../planner/plan.ts";
+import { badArgument } from "./config.ts";
+import { nestedValue, type Pausing } from "./nested-query.ts";
 
 const PAGE = 1_024;
 

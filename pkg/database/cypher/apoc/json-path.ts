@@ -1,9 +1,9 @@
 /** JSONPath without filters and functions, with the results of the Jayway library that APOC uses. */
 
-import { isList, isMap, type Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { badArgument } from "./config.js";
-import type { List } from "./define.js";
+import { isList, isMap, type Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { badArgument } from "./config.ts";
+import type { List } from "./define.ts";
 
 const DEFAULT_OPTIONS = ["DEFAULT_PATH_LEAF_TO_NULL", "SUPPRESS_EXCEPTIONS"];
 const OPTIONS = ["ALWAYS_RETURN_LIST", ...DEFAULT_OPTIONS];

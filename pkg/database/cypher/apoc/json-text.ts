@@ -11,12 +11,12 @@ import {
   PathValue,
   PointValue,
   type Value,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { badArgument } from "./config.js";
-import { mapOf } from "./define.js";
-import { elementsOf, textOf } from "./value-text.js";
-import { endsOf } from "./virtual.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { badArgument } from "./config.ts";
+import { mapOf } from "./define.ts";
+import { elementsOf, textOf } from "./value-text.ts";
+import { endsOf } from "./virtual.ts";
 
 const SPACE = /(?:\s+|\/\/.*|\/\*[\s\S]*?\*\/)*/y;
 const WORD = /[\p{L}\d_$@#*+.-]+/uy;

@@ -8,11 +8,11 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { ANY, LIST, MAP } from "../types.js";
-import { badArgument, Config } from "./config.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { ANY, LIST, MAP } from "../types.ts";
+import { badArgument, Config } from "./config.ts";
 import {
   apocFunction,
   type List,
@@ -20,9 +20,9 @@ import {
   propertiesOf,
   volatile,
   withAlias,
-} from "./define.js";
-import { nestedValue, quoted, withoutPausing } from "./nested-query.js";
-import { sortedEntries, textOf } from "./value-text.js";
+} from "./define.ts";
+import { nestedValue, quoted, withoutPausing } from "./nested-query.ts";
+import { sortedEntries, textOf } from "./value-text.ts";
 
 /** A pair with a null key is skipped. */
 const fromPairs = (pairs: readonly List[]): ValueMap =>

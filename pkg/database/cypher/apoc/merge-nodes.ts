@@ -1,4 +1,4 @@
-import type { Key } from "../../../storage/keyed-graph.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   groupingKey,
@@ -9,20 +9,20 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
 import {
   ALL_RELATIONSHIPS,
   changeLabels,
   createEdge,
   deleteEntity,
   patchProperties,
-} from "../executor/writes.js";
-import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
-import type { Procedure } from "../procedure.js";
-import { badArgument, Config, fields, optionalMap } from "./config.js";
-import { linksOf } from "./graph-access.js";
-import { nestedValue, type Pausing } from "./nested-query.js";
+} from "../executor/writes.ts";
+import type { EdgeEntry, NodeEntry } from "../graph/entries.ts";
+import type { Procedure } from "../procedure.ts";
+import { badArgument, Config, fields, optionalMap } from "./config.ts";
+import { linksOf } from "./graph-access.ts";
+import { nestedValue, type Pausing } from "./nested-query.ts";
 
 const KEYS = [
   "properties",

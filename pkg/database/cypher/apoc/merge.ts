@@ -1,11 +1,11 @@
 /** Writes whose labels and types are values. Each is translated to the equivalent query. */
 
-import { isMap, type Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { Procedure } from "../procedure.js";
-import { checkName, fields, optionalMap } from "./config.js";
-import { NO_ENTRIES, type Rows } from "./define.js";
-import { nestedQuery, quoted } from "./nested-query.js";
+import { isMap, type Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { Procedure } from "../procedure.ts";
+import { checkName, fields, optionalMap } from "./config.ts";
+import { NO_ENTRIES, type Rows } from "./define.ts";
+import { nestedQuery, quoted } from "./nested-query.ts";
 
 const nameOf = (name: Value): string => `:${quoted(checkName(name))}`;
 

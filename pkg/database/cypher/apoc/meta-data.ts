@@ -1,15 +1,15 @@
 /** `apoc.meta.data` and `apoc.meta.schema`: two presentations of a `MetaSurvey`. */
 
-import type { Value, ValueMap } from "../../../storage/values/index.js";
-import type { CatalogRow } from "../context.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { Procedure } from "../procedure.js";
-import { fields, optionalMap } from "./config.js";
-import { mapOf, type Rows } from "./define.js";
-import { resolveEntities } from "./graph-access.js";
-import { entitiesOf } from "./meta-graph.js";
-import { MetaSurvey, type PropertyUses, type RelationshipUse } from "./meta-survey.js";
-import { nestedValue, type Pausing, quoted } from "./nested-query.js";
+import type { Value, ValueMap } from "../../../storage/values/index.ts";
+import type { CatalogRow } from "../context.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { Procedure } from "../procedure.ts";
+import { fields, optionalMap } from "./config.ts";
+import { mapOf, type Rows } from "./define.ts";
+import { resolveEntities } from "./graph-access.ts";
+import { entitiesOf } from "./meta-graph.ts";
+import { MetaSurvey, type PropertyUses, type RelationshipUse } from "./meta-survey.ts";
+import { nestedValue, type Pausing, quoted } from "./nested-query.ts";
 
 type ElementType = "node" | "relationship";
 

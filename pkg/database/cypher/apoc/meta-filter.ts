@@ -1,4 +1,4 @@
-import type { Config } from "./config.js";
+import type { Config } from "./config.ts";
 
 export const FILTER_KEYS = [
   "includeLabels",

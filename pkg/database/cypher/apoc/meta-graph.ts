@@ -7,13 +7,13 @@ import {
   NodeValue,
   PathValue,
   type Value,
-} from "../../../storage/values/index.js";
-import { Reservation } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { INTEGER } from "../types.js";
-import { badArgument, Config } from "./config.js";
+} from "../../../storage/values/index.ts";
+import { Reservation } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { INTEGER } from "../types.ts";
+import { badArgument, Config } from "./config.ts";
 import {
   apocFunction,
   apocProcedure,
@@ -22,8 +22,8 @@ import {
   NO_ENTRIES,
   type Rows,
   volatile,
-} from "./define.js";
-import { FILTER_KEYS, type NameFilter, nameFilter } from "./meta-filter.js";
+} from "./define.ts";
+import { FILTER_KEYS, type NameFilter, nameFilter } from "./meta-filter.ts";
 import {
   nestedQuery,
   nestedRows,
@@ -32,9 +32,9 @@ import {
   prepareNested,
   quoted,
   withoutPausing,
-} from "./nested-query.js";
-import { elementsOf } from "./value-text.js";
-import { endsOf, virtualEdge, virtualNode } from "./virtual.js";
+} from "./nested-query.ts";
+import { elementsOf } from "./value-text.ts";
+import { endsOf, virtualEdge, virtualNode } from "./virtual.ts";
 
 type Pattern = readonly [start: readonly string[], end: readonly string[], count: number];
 

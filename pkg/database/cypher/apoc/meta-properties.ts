@@ -1,17 +1,17 @@
 /** `apoc.meta.nodeTypeProperties` and `relTypeProperties`: the properties of each combination of labels. */
 
-import type { Key } from "../../../storage/keyed-graph.js";
-import { isList, type Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { ALL_RELATIONSHIPS } from "../executor/writes.js";
-import type { Procedure } from "../procedure.js";
-import { Config } from "./config.js";
-import { apocProcedure, type List, NO_ENTRIES, type Rows } from "./define.js";
-import { linksOf, nodesWith, OUTGOING, typeOf } from "./graph-access.js";
-import { FILTER_KEYS, type NameFilter, nameFilter } from "./meta-filter.js";
-import { sampleSize, sampleStride } from "./meta-survey.js";
-import { metaType } from "./meta-types.js";
-import { quoted } from "./nested-query.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import { isList, type Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { ALL_RELATIONSHIPS } from "../executor/writes.ts";
+import type { Procedure } from "../procedure.ts";
+import { Config } from "./config.ts";
+import { apocProcedure, type List, NO_ENTRIES, type Rows } from "./define.ts";
+import { linksOf, nodesWith, OUTGOING, typeOf } from "./graph-access.ts";
+import { FILTER_KEYS, type NameFilter, nameFilter } from "./meta-filter.ts";
+import { sampleSize, sampleStride } from "./meta-survey.ts";
+import { metaType } from "./meta-types.ts";
+import { quoted } from "./nested-query.ts";
 
 const JAVA_NAMES: Readonly<Record<string, string>> = { INTEGER: "Long", FLOAT: "Double" };
 

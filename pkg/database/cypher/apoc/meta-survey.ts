@@ -1,13 +1,13 @@
 /** Samples the graph to learn which properties and relationships each label has. */
 
-import type { Key } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { Neighbors } from "../graph/neighbors.js";
-import { badArgument, Config } from "./config.js";
-import { linksOf, nodesWith, OUTGOING, typeOf } from "./graph-access.js";
-import { metaType } from "./meta-types.js";
-import type { Pausing } from "./nested-query.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { Neighbors } from "../graph/neighbors.ts";
+import { badArgument, Config } from "./config.ts";
+import { linksOf, nodesWith, OUTGOING, typeOf } from "./graph-access.ts";
+import { metaType } from "./meta-types.ts";
+import type { Pausing } from "./nested-query.ts";
 
 const DEFAULT_SAMPLE = 1_000;
 

@@ -1,7 +1,7 @@
-import { isList, typeName, type Value } from "../../../storage/values/index.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { BOOLEAN, MAP, STRING } from "../types.js";
-import { apocFunction, propertiesOf } from "./define.js";
+import { isList, typeName, type Value } from "../../../storage/values/index.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { BOOLEAN, MAP, STRING } from "../types.ts";
+import { apocFunction, propertiesOf } from "./define.ts";
 
 /** APOC's names of the types that Cypher names differently. */
 const NAMES: Readonly<Record<string, string>> = {

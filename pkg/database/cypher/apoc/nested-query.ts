@@ -1,9 +1,9 @@
 /** Statements that run inside the calling statement, on its write set. */
 
-import type { Value, ValueMap } from "../../../storage/values/index.js";
-import type { Counters, NestedStatement, QueryContext } from "../context.js";
-import type { ExecutionState } from "../executor/state.js";
-import { badArgument } from "./config.js";
+import type { Value, ValueMap } from "../../../storage/values/index.ts";
+import type { Counters, NestedStatement, QueryContext } from "../context.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { badArgument } from "./config.ts";
 
 /** Work that yields null at each pause. */
 export type Pausing<T> = Generator<null, T>;

@@ -1,23 +1,23 @@
 /** APOC's path expanders. */
 
-import type { Key } from "../../../storage/keyed-graph.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
 import {
   type EdgeValue,
   type NodeValue,
   PathValue,
   type Value,
-} from "../../../storage/values/index.js";
-import { Reservation } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import { ALL_RELATIONSHIPS } from "../executor/writes.js";
-import type { Adjacency } from "../planner/plan.js";
-import type { Procedure } from "../procedure.js";
-import { badArgument, Config } from "./config.js";
-import { apocProcedure, mapOf, type Rows, takingHandles } from "./define.js";
-import { type Link, linksOf, OUTGOING, resolveNodes } from "./graph-access.js";
-import type { Pausing } from "./nested-query.js";
-import { LabelFilter, parseRelationshipStep, type Verdict } from "./path-filters.js";
-import { type Branch, uniquenessRule } from "./path-uniqueness.js";
+} from "../../../storage/values/index.ts";
+import { Reservation } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { ALL_RELATIONSHIPS } from "../executor/writes.ts";
+import type { Adjacency } from "../planner/plan.ts";
+import type { Procedure } from "../procedure.ts";
+import { badArgument, Config } from "./config.ts";
+import { apocProcedure, mapOf, type Rows, takingHandles } from "./define.ts";
+import { type Link, linksOf, OUTGOING, resolveNodes } from "./graph-access.ts";
+import type { Pausing } from "./nested-query.ts";
+import { LabelFilter, parseRelationshipStep, type Verdict } from "./path-filters.ts";
+import { type Branch, uniquenessRule } from "./path-uniqueness.ts";
 
 const KEYS = [
   "minLevel",

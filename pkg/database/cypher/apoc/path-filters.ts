@@ -1,6 +1,6 @@
 /** Parses the filter strings of APOC's path expanders. */
 
-import type { Adjacency } from "../planner/plan.js";
+import type { Adjacency } from "../planner/plan.ts";
 
 /** What a traversal does at a node. */
 export interface Verdict {

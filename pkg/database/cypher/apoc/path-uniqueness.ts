@@ -1,8 +1,8 @@
 /** The `uniqueness` of a path expander: where a node or relationship may not be visited twice. */
 
-import type { Key } from "../../../storage/keyed-graph.js";
-import { badArgument } from "./config.js";
-import type { Link } from "./graph-access.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import { badArgument } from "./config.ts";
+import type { Link } from "./graph-access.ts";
 
 /** The path by which a node was reached. */
 export interface Branch extends Link {

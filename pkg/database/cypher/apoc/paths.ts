@@ -7,15 +7,15 @@ import {
   numericId,
   PathValue,
   type Value,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { LIST, PATH } from "../types.js";
-import { badArgument, Config } from "./config.js";
-import { apocFunction, apocProcedure, type List, mapOf, NO_ENTRIES } from "./define.js";
-import { elementsOf } from "./value-text.js";
-import { endsOf } from "./virtual.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { LIST, PATH } from "../types.ts";
+import { badArgument, Config } from "./config.ts";
+import { apocFunction, apocProcedure, type List, mapOf, NO_ENTRIES } from "./define.ts";
+import { elementsOf } from "./value-text.ts";
+import { endsOf } from "./virtual.ts";
 
 function extended(
   { nodes: given, edges }: PathValue,

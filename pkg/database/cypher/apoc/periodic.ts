@@ -11,17 +11,17 @@ import {
   typeName,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { Counters, NestedStatement } from "../context.js";
-import { PAUSE, type Pauses } from "../executor/cursor.js";
-import { Reservation } from "../executor/memory.js";
-import { commitBatch } from "../executor/operators/transactions.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { Procedure } from "../procedure.js";
-import { badArgument, Config } from "./config.js";
-import { apocProcedure, type List, mapOf, NO_ENTRIES, type Rows } from "./define.js";
-import { declaring, recordOf } from "./dynamic.js";
-import { nestedRows, type Pausing, prepareNested } from "./nested-query.js";
+} from "../../../storage/values/index.ts";
+import type { Counters, NestedStatement } from "../context.ts";
+import { PAUSE, type Pauses } from "../executor/cursor.ts";
+import { Reservation } from "../executor/memory.ts";
+import { commitBatch } from "../executor/operators/transactions.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { Procedure } from "../procedure.ts";
+import { badArgument, Config } from "./config.ts";
+import { apocProcedure, type List, mapOf, NO_ENTRIES, type Rows } from "./define.ts";
+import { declaring, recordOf } from "./dynamic.ts";
+import { nestedRows, type Pausing, prepareNested } from "./nested-query.ts";
 
 const BATCH_SIZE = 10_000;
 const BATCH_MODES = ["BATCH", "BATCH_SINGLE", "SINGLE"];

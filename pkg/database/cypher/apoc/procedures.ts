@@ -4,22 +4,22 @@
  * takes effect or is rejected by name.
  */
 
-import type { Procedure } from "../procedure.js";
-import { LIST_PROCEDURES } from "./coll-lists.js";
-import { SET_JSON_PROPERTY } from "./convert.js";
-import { CREATE_PROCEDURES } from "./create.js";
-import { DYNAMIC_PROCEDURES } from "./dynamic.js";
-import { MERGE_PROCEDURES } from "./merge.js";
-import { MERGE_NODES } from "./merge-nodes.js";
-import { META_DATA_PROCEDURES } from "./meta-data.js";
-import { META_GRAPH_PROCEDURES } from "./meta-graph.js";
-import { META_PROPERTY_PROCEDURES } from "./meta-properties.js";
-import { PATH_EXPANDERS } from "./path-expanders.js";
-import { TO_TREE } from "./paths.js";
-import { PERIODIC_PROCEDURES } from "./periodic.js";
-import { SCHEMA_ASSERT } from "./schema-assert.js";
-import { SCHEMA_LISTINGS } from "./schema-listing.js";
-import { PHONETIC_DELTA } from "./text-phonetic.js";
+import type { Procedure } from "../procedure.ts";
+import { LIST_PROCEDURES } from "./coll-lists.ts";
+import { SET_JSON_PROPERTY } from "./convert.ts";
+import { CREATE_PROCEDURES } from "./create.ts";
+import { DYNAMIC_PROCEDURES } from "./dynamic.ts";
+import { MERGE_PROCEDURES } from "./merge.ts";
+import { MERGE_NODES } from "./merge-nodes.ts";
+import { META_DATA_PROCEDURES } from "./meta-data.ts";
+import { META_GRAPH_PROCEDURES } from "./meta-graph.ts";
+import { META_PROPERTY_PROCEDURES } from "./meta-properties.ts";
+import { PATH_EXPANDERS } from "./path-expanders.ts";
+import { TO_TREE } from "./paths.ts";
+import { PERIODIC_PROCEDURES } from "./periodic.ts";
+import { SCHEMA_ASSERT } from "./schema-assert.ts";
+import { SCHEMA_LISTINGS } from "./schema-listing.ts";
+import { PHONETIC_DELTA } from "./text-phonetic.ts";
 
 export const APOC_PROCEDURES: readonly Procedure[] = [
   ...MERGE_PROCEDURES,

@@ -1,11 +1,11 @@
 /** `apoc.schema.assert`: makes the indexes and constraints on nodes equal to a description. */
 
-import { isList, type Value, type ValueMap } from "../../../storage/values/index.js";
-import type { CatalogRow } from "../context.js";
-import type { SchemaCommand } from "../parser/ast.js";
-import type { Procedure } from "../procedure.js";
-import { badArgument, fields } from "./config.js";
-import { namesIn } from "./schema-listing.js";
+import { isList, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import type { CatalogRow } from "../context.ts";
+import type { SchemaCommand } from "../parser/ast.ts";
+import type { Procedure } from "../procedure.ts";
+import { badArgument, fields } from "./config.ts";
+import { namesIn } from "./schema-listing.ts";
 
 interface Wanted {
   readonly label: string;

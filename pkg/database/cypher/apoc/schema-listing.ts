@@ -1,12 +1,12 @@
 /** APOC's listings of indexes, constraints and the values of a property. */
 
-import { compareUtf8 } from "../../../base/index.js";
-import { float, toNumber, type Value } from "../../../storage/values/index.js";
-import type { CatalogRow } from "../context.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { Procedure } from "../procedure.js";
-import { badArgument, Config, fields, optionalMap } from "./config.js";
-import { nestedQuery, nestedValue, type Pausing, quoted } from "./nested-query.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import { float, toNumber, type Value } from "../../../storage/values/index.ts";
+import type { CatalogRow } from "../context.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { Procedure } from "../procedure.ts";
+import { badArgument, Config, fields, optionalMap } from "./config.ts";
+import { nestedQuery, nestedValue, type Pausing, quoted } from "./nested-query.ts";
 
 /** Distinct values are counted exactly up to this number, and estimated from a sample beyond it. */
 const DISTINCT_MAX = 10_000;

@@ -1,11 +1,11 @@
 /** The functions of `apoc.text` that encode strings and characters. */
 
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { INTEGER, LIST, STRING } from "../types.js";
-import { truncated } from "./coll-statistics.js";
-import { badArgument } from "./config.js";
-import { apocFunction } from "./define.js";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { INTEGER, LIST, STRING } from "../types.ts";
+import { truncated } from "./coll-statistics.ts";
+import { badArgument } from "./config.ts";
+import { apocFunction } from "./define.ts";
 
 const utf16 = (text: string): Buffer => Buffer.from(text, "utf16le");
 

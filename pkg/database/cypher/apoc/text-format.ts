@@ -6,11 +6,11 @@ import {
   toNumber,
   typeName,
   type Value,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { badArgument } from "./config.js";
-import type { List } from "./define.js";
-import { localeOf, textOf } from "./value-text.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { badArgument } from "./config.ts";
+import type { List } from "./define.ts";
+import { localeOf, textOf } from "./value-text.ts";
 
 const SPECIFIER = /%(?:([1-9]\d*)\$)?([-+ 0,(#<]*)(\d*)(?:\.(\d+))?(.?)/gs;
 

@@ -1,10 +1,10 @@
 /** The phonetic codes of `apoc.text`. */
 
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Procedure } from "../procedure.js";
-import { STRING } from "../types.js";
-import { apocFunction, apocProcedure } from "./define.js";
-import { doubleMetaphone } from "./double-metaphone.js";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Procedure } from "../procedure.ts";
+import { STRING } from "../types.ts";
+import { apocFunction, apocProcedure } from "./define.ts";
+import { doubleMetaphone } from "./double-metaphone.ts";
 
 /** The digit of each letter from A to Z. Vowels have 0. */
 const DIGITS = "01230120022455012623010202";

@@ -1,14 +1,14 @@
 /** The functions of `apoc.text` that search with Java's regular expressions. */
 
-import type { Value } from "../../../storage/values/index.js";
-import { type Search, toSearch } from "../executor/expressions/regular-expression.js";
-import { ListBuilder } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import type { Match } from "../regex/search.js";
-import { LIST, STRING } from "../types.js";
-import { badArgument } from "./config.js";
-import { apocFunction, type List, mapOf, withAlias } from "./define.js";
+import type { Value } from "../../../storage/values/index.ts";
+import { type Search, toSearch } from "../executor/expressions/regular-expression.ts";
+import { ListBuilder } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import type { Match } from "../regex/search.ts";
+import { LIST, STRING } from "../types.ts";
+import { badArgument } from "./config.ts";
+import { apocFunction, type List, mapOf, withAlias } from "./define.ts";
 
 const PATTERNS_MAX = 100;
 const searches = new Map<string, Search>();

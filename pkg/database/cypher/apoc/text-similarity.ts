@@ -1,12 +1,12 @@
 /** The string metrics of `apoc.text`. */
 
-import { float } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { BOOLEAN, FLOAT, INTEGER } from "../types.js";
-import { badArgument } from "./config.js";
-import { apocFunction, withAlias } from "./define.js";
-import { localeOf } from "./value-text.js";
+import { float } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { BOOLEAN, FLOAT, INTEGER } from "../types.ts";
+import { badArgument } from "./config.ts";
+import { apocFunction, withAlias } from "./define.ts";
+import { localeOf } from "./value-text.ts";
 
 /** Counts one row of a quadratic comparison, at which the statement can be canceled. */
 function countRow(row: string, run: ExecutionState): void {

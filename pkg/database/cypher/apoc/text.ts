@@ -1,14 +1,14 @@
 /** The basic functions of `apoc.text`. Positions and lengths count UTF-16 code units, as in APOC. */
 
-import { ListBuilder } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { FunctionDefinition } from "../functions/definition.js";
-import { BOOLEAN, INTEGER, LIST, STRING } from "../types.js";
-import { randomItems } from "./coll-lists.js";
-import { badArgument } from "./config.js";
-import { apocFunction, type List, NO_ENTRIES, volatile } from "./define.js";
-import { format } from "./text-format.js";
-import { toCypher } from "./value-text.js";
+import { ListBuilder } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { FunctionDefinition } from "../functions/definition.ts";
+import { BOOLEAN, INTEGER, LIST, STRING } from "../types.ts";
+import { randomItems } from "./coll-lists.ts";
+import { badArgument } from "./config.ts";
+import { apocFunction, type List, NO_ENTRIES, volatile } from "./define.ts";
+import { format } from "./text-format.ts";
+import { toCypher } from "./value-text.ts";
 
 const capitalize = (text: string): string => text.replace(/^./u, (first) => first.toUpperCase());
 const decapitalize = (text: string): string => text.replace(/^./u, (first) => first.toLowerCase());

@@ -10,12 +10,12 @@ import {
   scalarToString,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { badArgument, Config } from "./config.js";
-import { propertiesOf } from "./define.js";
-import { quoted } from "./nested-query.js";
-import { endsOf } from "./virtual.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { badArgument, Config } from "./config.ts";
+import { propertiesOf } from "./define.ts";
+import { quoted } from "./nested-query.ts";
+import { endsOf } from "./virtual.ts";
 
 /** As Java's `String.valueOf`. */
 export function textOf(value: Value): string {

@@ -1,20 +1,23 @@
 /** Nodes and relationships that exist only as values. They are immutable, and have negative ids. */
 
-import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import { withoutNulls } from "../executor/property-values.js";
-import type { ExecutionState } from "../executor/state.js";
+import { EdgeValue, NodeValue, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import { withoutNulls } from "../executor/property-values.ts";
+import type { ExecutionState } from "../executor/state.ts";
 
 class VirtualNode extends NodeValue {}
 
 export class VirtualEdge extends EdgeValue {
+  readonly ends: readonly [from: NodeValue, to: NodeValue];
+
   constructor(
     id: string,
     type: string,
-    readonly ends: readonly [from: NodeValue, to: NodeValue],
+    ends: readonly [from: NodeValue, to: NodeValue],
     properties: ValueMap,
   ) {
     super(id, type, ends[0].id, ends[1].id, properties);
+    this.ends = ends;
   }
 }
 

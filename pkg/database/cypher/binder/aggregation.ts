@@ -1,11 +1,11 @@
-import { type CypherError, syntaxError, UndefinedVariable } from "../errors.js";
-import { expectKinds } from "../failures.js";
-import type { CallExpression, Expression, ProjectionItem } from "../parser/ast.js";
-import type { AggregateCall, Assignment, Expr, Step, Variable } from "../planner/plan.js";
-import type { Binder } from "./binder.js";
-import { checkCount, findFunction } from "./calls.js";
-import { fingerprint, patternVariables, rewrite } from "./names.js";
-import { Scope } from "./scope.js";
+import { type CypherError, syntaxError, UndefinedVariable } from "../errors.ts";
+import { expectKinds } from "../failures.ts";
+import type { CallExpression, Expression, ProjectionItem } from "../parser/ast.ts";
+import type { AggregateCall, Assignment, Expr, Step, Variable } from "../planner/plan.ts";
+import type { Binder } from "./binder.ts";
+import { checkCount, findFunction } from "./calls.ts";
+import { fingerprint, patternVariables, rewrite } from "./names.ts";
+import { Scope } from "./scope.ts";
 
 /**
  * Items without an aggregating function make the groups. In the others, each aggregating call and

@@ -1,8 +1,8 @@
-import type { FunctionSet } from "../functions/definition.js";
-import type { Expression, PathPattern, Query } from "../parser/ast.js";
-import type { Expr, Pipeline, Step, Variable } from "../planner/plan.js";
-import type { Procedure } from "../procedure.js";
-import type { Scope } from "./scope.js";
+import type { FunctionSet } from "../functions/definition.ts";
+import type { Expression, PathPattern, Query } from "../parser/ast.ts";
+import type { Expr, Pipeline, Step, Variable } from "../planner/plan.ts";
+import type { Procedure } from "../procedure.ts";
+import type { Scope } from "./scope.ts";
 
 export interface Column {
   readonly name: string;

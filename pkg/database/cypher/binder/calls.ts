@@ -1,12 +1,12 @@
-import { syntaxError } from "../errors.js";
-import { expectKinds } from "../failures.js";
-import type { FunctionDefinition, FunctionParameter } from "../functions/definition.js";
-import { suggest } from "../nearest.js";
-import { cypher25, whyMissing } from "../out-of-scope.js";
-import type { CallExpression } from "../parser/ast.js";
-import type { Expr } from "../planner/plan.js";
-import type { Binder } from "./binder.js";
-import type { Scope } from "./scope.js";
+import { syntaxError } from "../errors.ts";
+import { expectKinds } from "../failures.ts";
+import type { FunctionDefinition, FunctionParameter } from "../functions/definition.ts";
+import { suggest } from "../nearest.ts";
+import { cypher25, whyMissing } from "../out-of-scope.ts";
+import type { CallExpression } from "../parser/ast.ts";
+import type { Expr } from "../planner/plan.ts";
+import type { Binder } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 export function bindCall(b: Binder, call: CallExpression, scope: Scope): Expr {
   const definition = findFunction(b, call);

@@ -1,9 +1,9 @@
-import { isMap, type Value, type ValueMap } from "../../../storage/values/index.js";
-import { CypherError } from "../errors.js";
-import { wrongType } from "../failures.js";
-import type { CommandArguments, SchemaCommand } from "../parser/ast.js";
-import type { Binder, BoundClauses } from "./binder.js";
-import type { Scope } from "./scope.js";
+import { isMap, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import { CypherError } from "../errors.ts";
+import { wrongType } from "../failures.ts";
+import type { CommandArguments, SchemaCommand } from "../parser/ast.ts";
+import type { Binder, BoundClauses } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 /** The plan of a schema command: one row with the value of its OPTIONS, or no steps. */
 export function bindOptions(b: Binder, { options }: CommandArguments, scope: Scope): BoundClauses {

@@ -1,5 +1,5 @@
-import { syntaxError } from "../errors.js";
-import type { Expression } from "../parser/ast.js";
+import { syntaxError } from "../errors.ts";
+import type { Expression } from "../parser/ast.ts";
 
 const BINDERS: ReadonlySet<unknown> = new Set(["reduce", "list-comprehension", "quantifier"]);
 

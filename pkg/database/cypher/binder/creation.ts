@@ -1,18 +1,18 @@
-import { syntaxError } from "../errors.js";
-import { noSingleType } from "../failures.js";
+import { syntaxError } from "../errors.ts";
+import { noSingleType } from "../failures.ts";
 import type {
   EdgePattern,
   LabelExpression,
   NodePattern,
   PathPattern,
   LabelList as WrittenLabels,
-} from "../parser/ast.js";
-import type { Assignment, Creation, Creations, Holds, Variable } from "../planner/plan.js";
-import { canBe, EDGE, NODE, PATH, type StaticType } from "../types.js";
-import type { Binder } from "./binder.js";
-import { bindLabelList } from "./labels.js";
-import { alreadyBound, type PathElements, pathOf, typeConflict } from "./patterns.js";
-import type { Scope } from "./scope.js";
+} from "../parser/ast.ts";
+import type { Assignment, Creation, Creations, Holds, Variable } from "../planner/plan.ts";
+import { canBe, EDGE, NODE, PATH, type StaticType } from "../types.ts";
+import type { Binder } from "./binder.ts";
+import { bindLabelList } from "./labels.ts";
+import { alreadyBound, type PathElements, pathOf, typeConflict } from "./patterns.ts";
+import type { Scope } from "./scope.ts";
 
 /** Binds what the patterns of CREATE or MERGE create. */
 export class CreationBinder implements Creations {

@@ -1,4 +1,4 @@
-import type { Dependencies } from "../context.js";
+import type { Dependencies } from "../context.ts";
 import type {
   Clause,
   Expression,
@@ -8,9 +8,9 @@ import type {
   Query,
   RemoveItem,
   SetItem,
-} from "../parser/ast.js";
-import { isIncrement } from "./increments.js";
-import { namesIn } from "./names.js";
+} from "../parser/ast.ts";
+import { isIncrement } from "./increments.ts";
+import { namesIn } from "./names.ts";
 
 type Item = SetItem | RemoveItem;
 /** A variable, and `property:NAME` or `label:NAME`. Without the name, it stands for all of them. */

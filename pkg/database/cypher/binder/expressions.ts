@@ -1,9 +1,9 @@
-import type { Value } from "../../../storage/values/index.js";
-import { TEMPORAL_KINDS } from "../../../storage/values/value.js";
-import { CypherError } from "../errors.js";
-import { expectAccess, expectKinds, typeMismatch } from "../failures.js";
-import type { Expression } from "../parser/ast.js";
-import type { Expr, MapEntry } from "../planner/plan.js";
+import type { Value } from "../../../storage/values/index.ts";
+import { TEMPORAL_KINDS } from "../../../storage/values/value.ts";
+import { CypherError } from "../errors.ts";
+import { expectAccess, expectKinds, typeMismatch } from "../failures.ts";
+import type { Expression } from "../parser/ast.ts";
+import type { Expr, MapEntry } from "../planner/plan.ts";
 import {
   ANY,
   BOOLEAN,
@@ -15,13 +15,13 @@ import {
   NULL,
   type StaticType,
   typeOfValue,
-} from "../types.js";
-import type { Binder } from "./binder.js";
-import { bindCall } from "./calls.js";
-import { bindLabels, labelPredicates } from "./labels.js";
-import { bindBinary, bindUnary } from "./operators.js";
-import type { Scope } from "./scope.js";
-import { bindPatternPredicate, bindScoped } from "./scoped-expressions.js";
+} from "../types.ts";
+import type { Binder } from "./binder.ts";
+import { bindCall } from "./calls.ts";
+import { bindLabels, labelPredicates } from "./labels.ts";
+import { bindBinary, bindUnary } from "./operators.ts";
+import type { Scope } from "./scope.ts";
+import { bindPatternPredicate, bindScoped } from "./scoped-expressions.ts";
 
 type ExpressionOf<K extends Expression["kind"]> = Extract<Expression, { kind: K }>;
 

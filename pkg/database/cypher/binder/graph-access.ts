@@ -1,6 +1,6 @@
-import type { Clause, Expression, Query } from "../parser/ast.js";
-import type { Binder } from "./binder.js";
-import { namesIn, rewrite } from "./names.js";
+import type { Clause, Expression, Query } from "../parser/ast.ts";
+import type { Binder } from "./binder.ts";
+import { namesIn, rewrite } from "./names.ts";
 
 /** Clauses that compute rows from rows, unless they contain a pattern. */
 const GRAPH_FREE: ReadonlySet<Clause["kind"]> = new Set([

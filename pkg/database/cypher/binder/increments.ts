@@ -1,6 +1,6 @@
-import { Float } from "../../../storage/values/index.js";
-import type { Expression, SetItem } from "../parser/ast.js";
-import { namesIn } from "./names.js";
+import { Float } from "../../../storage/values/index.ts";
+import type { Expression, SetItem } from "../parser/ast.ts";
+import { namesIn } from "./names.ts";
 
 /**
  * Whether an assignment has the form `n.x = n.x + k` or `n.x = n.x - k`, where `k` does not mention

@@ -1,8 +1,8 @@
-import type { LabelExpression, LabelList as WrittenLabels } from "../parser/ast.js";
-import type { Expr, LabelList, Labels } from "../planner/plan.js";
-import { BOOLEAN } from "../types.js";
-import type { Binder } from "./binder.js";
-import type { Scope } from "./scope.js";
+import type { LabelExpression, LabelList as WrittenLabels } from "../parser/ast.ts";
+import type { Expr, LabelList, Labels } from "../planner/plan.ts";
+import { BOOLEAN } from "../types.ts";
+import type { Binder } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 export function bindLabels(b: Binder, labels: LabelExpression, scope: Scope): Labels {
   switch (labels.kind) {

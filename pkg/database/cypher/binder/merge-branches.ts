@@ -1,8 +1,8 @@
-import type { WriteRole } from "../graph/write-roles.js";
-import type { ClauseOf, Expression, SetItem } from "../parser/ast.js";
-import type { StepOf } from "../planner/plan.js";
-import { isIncrement } from "./increments.js";
-import { fingerprint } from "./names.js";
+import type { WriteRole } from "../graph/write-roles.ts";
+import type { ClauseOf, Expression, SetItem } from "../parser/ast.ts";
+import type { StepOf } from "../planner/plan.ts";
+import { isIncrement } from "./increments.ts";
+import { fingerprint } from "./names.ts";
 
 interface Branches {
   /** For the items of ON CREATE that are not like those of a plain SET. */

@@ -1,4 +1,4 @@
-import type { Expression, PathPattern } from "../parser/ast.js";
+import type { Expression, PathPattern } from "../parser/ast.ts";
 
 /**
  * All names that a part of the tree mentions: its variables and those that it declares itself. Who

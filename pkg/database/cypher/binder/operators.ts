@@ -1,8 +1,8 @@
-import { negate } from "../../../storage/values/index.js";
-import { TEMPORAL_KINDS } from "../../../storage/values/value.js";
-import { expectKinds, located, typeMismatch } from "../failures.js";
-import type { BinaryOperator, Expression } from "../parser/ast.js";
-import type { Expr } from "../planner/plan.js";
+import { negate } from "../../../storage/values/index.ts";
+import { TEMPORAL_KINDS } from "../../../storage/values/value.ts";
+import { expectKinds, located, typeMismatch } from "../failures.ts";
+import type { BinaryOperator, Expression } from "../parser/ast.ts";
+import type { Expr } from "../planner/plan.ts";
 import {
   ANY,
   BOOLEAN,
@@ -13,9 +13,9 @@ import {
   listOf,
   STRING,
   type StaticType,
-} from "../types.js";
-import type { Binder } from "./binder.js";
-import type { Scope } from "./scope.js";
+} from "../types.ts";
+import type { Binder } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 export function bindUnary(
   b: Binder,

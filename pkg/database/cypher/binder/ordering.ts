@@ -1,12 +1,12 @@
-import { syntaxError, UndefinedVariable } from "../errors.js";
-import { typeMismatch } from "../failures.js";
-import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
-import type { Count, Expr, Step } from "../planner/plan.js";
-import { ambiguous, hasAggregate, isSimple } from "./aggregation.js";
-import type { Binder } from "./binder.js";
-import { requireConstant } from "./constants.js";
-import { fingerprint, namesIn, rewrite } from "./names.js";
-import { Scope } from "./scope.js";
+import { syntaxError, UndefinedVariable } from "../errors.ts";
+import { typeMismatch } from "../failures.ts";
+import type { Expression, Projection, ProjectionItem } from "../parser/ast.ts";
+import type { Count, Expr, Step } from "../planner/plan.ts";
+import { ambiguous, hasAggregate, isSimple } from "./aggregation.ts";
+import type { Binder } from "./binder.ts";
+import { requireConstant } from "./constants.ts";
+import { fingerprint, namesIn, rewrite } from "./names.ts";
+import { Scope } from "./scope.ts";
 
 /**
  * `ORDER BY`, `SKIP` and `LIMIT`.

@@ -1,9 +1,9 @@
-import { syntaxError } from "../errors.js";
-import type { PathPattern } from "../parser/ast.js";
-import type { Expr, Relationship, Repetition, Selection, Variable } from "../planner/plan.js";
-import { isVolatile, variablesIn } from "../planner/traversal.js";
-import type { Binder } from "./binder.js";
-import type { Scope } from "./scope.js";
+import { syntaxError } from "../errors.ts";
+import type { PathPattern } from "../parser/ast.ts";
+import type { Expr, Relationship, Repetition, Selection, Variable } from "../planner/plan.ts";
+import { isVolatile, variablesIn } from "../planner/traversal.ts";
+import type { Binder } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 /** A path pattern with a selector, or inside a shortest path function, after it has been read. */
 export interface SelectivePattern extends Pick<Selection, "paths" | "interior" | "isRepeatable"> {

@@ -1,4 +1,4 @@
-import { syntaxError } from "../errors.js";
+import { syntaxError } from "../errors.ts";
 import type {
   EdgePattern,
   Expression,
@@ -6,7 +6,7 @@ import type {
   LabelExpression,
   NodePattern,
   PathPattern,
-} from "../parser/ast.js";
+} from "../parser/ast.ts";
 import type {
   Assignment,
   Expr,
@@ -16,14 +16,14 @@ import type {
   Relationship,
   Repetition,
   Variable,
-} from "../planner/plan.js";
-import { conjuncts, isVolatile, variablesIn } from "../planner/traversal.js";
-import { BOOLEAN, canBe, EDGE, listOf, NODE, PATH, type StaticType } from "../types.js";
-import { type Binder, pipeline } from "./binder.js";
-import { property } from "./expressions.js";
-import { bindLabels, labelPredicates } from "./labels.js";
-import { bindSelection, type SelectivePattern } from "./path-selection.js";
-import type { Scope } from "./scope.js";
+} from "../planner/plan.ts";
+import { conjuncts, isVolatile, variablesIn } from "../planner/traversal.ts";
+import { BOOLEAN, canBe, EDGE, listOf, NODE, PATH, type StaticType } from "../types.ts";
+import { type Binder, pipeline } from "./binder.ts";
+import { property } from "./expressions.ts";
+import { bindLabels, labelPredicates } from "./labels.ts";
+import { bindSelection, type SelectivePattern } from "./path-selection.ts";
+import type { Scope } from "./scope.ts";
 
 /** The variables of one path pattern, from left to right. */
 export interface PathElements {

@@ -1,18 +1,18 @@
-import { CypherError, syntaxError } from "../errors.js";
-import { typeMismatch } from "../failures.js";
-import { suggest } from "../nearest.js";
-import { whyMissing } from "../out-of-scope.js";
-import type { ProcedureClause } from "../parser/ast.js";
-import type { Step, StepOf } from "../planner/plan.js";
-import { conjuncts } from "../planner/traversal.js";
-import type { Procedure } from "../procedure.js";
-import { kindsOf, plainType } from "../procedure-types.js";
-import { ANY, canBe } from "../types.js";
-import { hasAggregate } from "./aggregation.js";
-import type { Binder, BoundClauses } from "./binder.js";
-import { literal } from "./expressions.js";
-import { alreadyBound } from "./patterns.js";
-import type { Scope } from "./scope.js";
+import { CypherError, syntaxError } from "../errors.ts";
+import { typeMismatch } from "../failures.ts";
+import { suggest } from "../nearest.ts";
+import { whyMissing } from "../out-of-scope.ts";
+import type { ProcedureClause } from "../parser/ast.ts";
+import type { Step, StepOf } from "../planner/plan.ts";
+import { conjuncts } from "../planner/traversal.ts";
+import type { Procedure } from "../procedure.ts";
+import { kindsOf, plainType } from "../procedure-types.ts";
+import { ANY, canBe } from "../types.ts";
+import { hasAggregate } from "./aggregation.ts";
+import type { Binder, BoundClauses } from "./binder.ts";
+import { literal } from "./expressions.ts";
+import { alreadyBound } from "./patterns.ts";
+import type { Scope } from "./scope.ts";
 
 /** @param isAlone - the query is this call only, so arguments and columns may be left out */
 export function bindProcedure(

@@ -1,12 +1,12 @@
-import { syntaxError } from "../errors.js";
-import type { Expression, Projection, ProjectionItem } from "../parser/ast.js";
-import type { Assignment, Step } from "../planner/plan.js";
-import { conjuncts } from "../planner/traversal.js";
-import { Aggregation, hasAggregate } from "./aggregation.js";
-import type { Binder, BoundClauses } from "./binder.js";
-import { fingerprint, namesIn, rewrite } from "./names.js";
-import { bindOrdering } from "./ordering.js";
-import type { Scope } from "./scope.js";
+import { syntaxError } from "../errors.ts";
+import type { Expression, Projection, ProjectionItem } from "../parser/ast.ts";
+import type { Assignment, Step } from "../planner/plan.ts";
+import { conjuncts } from "../planner/traversal.ts";
+import { Aggregation, hasAggregate } from "./aggregation.ts";
+import type { Binder, BoundClauses } from "./binder.ts";
+import { fingerprint, namesIn, rewrite } from "./names.ts";
+import { bindOrdering } from "./ordering.ts";
+import type { Scope } from "./scope.ts";
 
 /**
  * `WITH` and `RETURN`, after which only their items are in scope.

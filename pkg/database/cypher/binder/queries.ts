@@ -1,18 +1,18 @@
-import { syntaxError } from "../errors.js";
-import { expectKinds } from "../failures.js";
-import type { FunctionSet } from "../functions/definition.js";
-import type { Clause, ClauseOf, Query, SingleQuery } from "../parser/ast.js";
-import type { Step } from "../planner/plan.js";
-import { ANY, INTEGER, LIST, MAP, STRING } from "../types.js";
-import { type Binder, type BoundClauses, type Column, pipeline } from "./binder.js";
-import { bindExpression, bindPredicate } from "./expressions.js";
-import { alreadyBound, bindPatterns } from "./patterns.js";
-import { bindProcedure, WRITING_MODES } from "./procedure-clause.js";
-import { bindProjection } from "./projection.js";
-import { Scope } from "./scope.js";
-import { bindShow } from "./show-clause.js";
-import { bindSubqueryCall, replaceKeysByValues } from "./subquery-clause.js";
-import { bindWrite, isWriteClause } from "./write-clauses.js";
+import { syntaxError } from "../errors.ts";
+import { expectKinds } from "../failures.ts";
+import type { FunctionSet } from "../functions/definition.ts";
+import type { Clause, ClauseOf, Query, SingleQuery } from "../parser/ast.ts";
+import type { Step } from "../planner/plan.ts";
+import { ANY, INTEGER, LIST, MAP, STRING } from "../types.ts";
+import { type Binder, type BoundClauses, type Column, pipeline } from "./binder.ts";
+import { bindExpression, bindPredicate } from "./expressions.ts";
+import { alreadyBound, bindPatterns } from "./patterns.ts";
+import { bindProcedure, WRITING_MODES } from "./procedure-clause.ts";
+import { bindProjection } from "./projection.ts";
+import { Scope } from "./scope.ts";
+import { bindShow } from "./show-clause.ts";
+import { bindSubqueryCall, replaceKeysByValues } from "./subquery-clause.ts";
+import { bindWrite, isWriteClause } from "./write-clauses.ts";
 
 interface QueryPosition {
   /** Inside EXISTS, COUNT, COLLECT: nothing may write, and RETURN may be missing. */

@@ -1,8 +1,8 @@
-import { UndefinedVariable } from "../errors.js";
-import { suggest } from "../nearest.js";
-import type { Notice } from "../notices.js";
-import type { Holds, Variable } from "../planner/plan.js";
-import type { StaticType } from "../types.js";
+import { UndefinedVariable } from "../errors.ts";
+import { suggest } from "../nearest.ts";
+import type { Notice } from "../notices.ts";
+import type { Holds, Variable } from "../planner/plan.ts";
+import type { StaticType } from "../types.ts";
 
 /** Allocates the slots of a statement's row. */
 export class Frame {
@@ -30,14 +30,15 @@ const NO_IMPORTS: Imports = new Map();
 
 /** The variables that can be seen at one place of the query. */
 export class Scope {
+  readonly frame: Frame;
+  readonly imports: Imports;
   readonly #bindings: Map<string, Variable>;
   /** Imports that the last projection did not list. */
   readonly #carried = new Set<string>();
 
-  constructor(
-    readonly frame: Frame,
-    readonly imports: Imports = NO_IMPORTS,
-  ) {
+  constructor(frame: Frame, imports: Imports = NO_IMPORTS) {
+    this.frame = frame;
+    this.imports = imports;
     this.#bindings = new Map(imports);
   }
 

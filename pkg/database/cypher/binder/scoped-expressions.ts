@@ -1,10 +1,10 @@
-import { syntaxError } from "../errors.js";
-import { expectKinds } from "../failures.js";
-import type { Expression } from "../parser/ast.js";
-import type { Expr, Step, Variable } from "../planner/plan.js";
-import { ANY, BOOLEAN, common, INTEGER, listOf, PATH } from "../types.js";
-import { type Binder, pipeline } from "./binder.js";
-import type { Scope } from "./scope.js";
+import { syntaxError } from "../errors.ts";
+import { expectKinds } from "../failures.ts";
+import type { Expression } from "../parser/ast.ts";
+import type { Expr, Step, Variable } from "../planner/plan.ts";
+import { ANY, BOOLEAN, common, INTEGER, listOf, PATH } from "../types.ts";
+import { type Binder, pipeline } from "./binder.ts";
+import type { Scope } from "./scope.ts";
 
 type ExpressionOf<K extends Expression["kind"]> = Extract<Expression, { kind: K }>;
 type Loop = ExpressionOf<"list-comprehension" | "quantifier" | "reduce">;

@@ -1,9 +1,9 @@
-import type { ShowCommand, ShowTarget } from "../parser/ast.js";
-import type { Step } from "../planner/plan.js";
-import { ANY } from "../types.js";
-import type { Binder, BoundClauses } from "./binder.js";
-import { bindProjection } from "./projection.js";
-import { Scope } from "./scope.js";
+import type { ShowCommand, ShowTarget } from "../parser/ast.ts";
+import type { Step } from "../planner/plan.ts";
+import { ANY } from "../types.ts";
+import type { Binder, BoundClauses } from "./binder.ts";
+import { bindProjection } from "./projection.ts";
+import { Scope } from "./scope.ts";
 
 /** Columns as Neo4j has them; those shown without YIELD come first. */
 const COLUMNS: Readonly<Record<ShowTarget, readonly string[]>> = {

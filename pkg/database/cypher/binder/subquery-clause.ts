@@ -1,13 +1,13 @@
-import { syntaxError } from "../errors.js";
-import type { Clause, ClauseOf, Query, SingleQuery, TransactionsOption } from "../parser/ast.js";
-import type { Step, Subquery, Variable } from "../planner/plan.js";
-import { ANY, MAP } from "../types.js";
-import { type Binder, type BoundClauses, pipeline } from "./binder.js";
-import { requireConstant } from "./constants.js";
-import { literal } from "./expressions.js";
-import { accessesGraph, inspectedNames } from "./graph-access.js";
-import { alreadyBound } from "./patterns.js";
-import { Scope } from "./scope.js";
+import { syntaxError } from "../errors.ts";
+import type { Clause, ClauseOf, Query, SingleQuery, TransactionsOption } from "../parser/ast.ts";
+import type { Step, Subquery, Variable } from "../planner/plan.ts";
+import { ANY, MAP } from "../types.ts";
+import { type Binder, type BoundClauses, pipeline } from "./binder.ts";
+import { requireConstant } from "./constants.ts";
+import { literal } from "./expressions.ts";
+import { accessesGraph, inspectedNames } from "./graph-access.ts";
+import { alreadyBound } from "./patterns.ts";
+import { Scope } from "./scope.ts";
 
 const ROWS_PER_TRANSACTION = 1000;
 

@@ -1,4 +1,4 @@
-import type { Binder } from "./binder.js";
+import type { Binder } from "./binder.ts";
 
 /**
  * Whether a part of the tree calls a function whose result differs with each call, also inside a

@@ -1,6 +1,6 @@
-import { syntaxError } from "../errors.js";
-import { expectKinds } from "../failures.js";
-import type { WriteRole } from "../graph/write-roles.js";
+import { syntaxError } from "../errors.ts";
+import { expectKinds } from "../failures.ts";
+import type { WriteRole } from "../graph/write-roles.ts";
 import type {
   Clause,
   ClauseOf,
@@ -8,19 +8,19 @@ import type {
   PathPattern,
   RemoveItem,
   SetItem,
-} from "../parser/ast.js";
-import type { Assignment, Expr, NullCheck, Step, Update } from "../planner/plan.js";
-import { ANY, LIST } from "../types.js";
-import { type Binder, pipeline } from "./binder.js";
-import { CreationBinder } from "./creation.js";
-import { literal } from "./expressions.js";
-import { isIncrement } from "./increments.js";
-import { bindLabelList } from "./labels.js";
-import { compareBranches } from "./merge-branches.js";
-import { fingerprint, namesIn, patternVariables } from "./names.js";
-import { alreadyBound, bindPatterns } from "./patterns.js";
-import type { Scope } from "./scope.js";
-import { callsVolatile } from "./volatility.js";
+} from "../parser/ast.ts";
+import type { Assignment, Expr, NullCheck, Step, Update } from "../planner/plan.ts";
+import { ANY, LIST } from "../types.ts";
+import { type Binder, pipeline } from "./binder.ts";
+import { CreationBinder } from "./creation.ts";
+import { literal } from "./expressions.ts";
+import { isIncrement } from "./increments.ts";
+import { bindLabelList } from "./labels.ts";
+import { compareBranches } from "./merge-branches.ts";
+import { fingerprint, namesIn, patternVariables } from "./names.ts";
+import { alreadyBound, bindPatterns } from "./patterns.ts";
+import type { Scope } from "./scope.ts";
+import { callsVolatile } from "./volatility.ts";
 
 const WRITING: ReadonlySet<Clause["kind"]> = new Set([
   "create",

@@ -1,13 +1,13 @@
-import type { ChangePosition, Key, SearchIndex } from "../../../storage/keyed-graph.js";
-import { storedText, type Value } from "../../../storage/values/index.js";
-import { containsEntity } from "../graph/graph-view.js";
-import { equalityKey } from "../graph/written-entities.js";
-import type { Lookup } from "../planner/plan.js";
-import type { Compiler } from "./compiler.js";
-import { unlessFailing } from "./expressions/deferred-errors.js";
-import { paged, withWrites } from "./operators/key-scan.js";
-import { OptionalMemory } from "./optional-memory.js";
-import type { ExecutionState } from "./state.js";
+import type { ChangePosition, Key, SearchIndex } from "../../../storage/keyed-graph.ts";
+import { storedText, type Value } from "../../../storage/values/index.ts";
+import { containsEntity } from "../graph/graph-view.ts";
+import { equalityKey } from "../graph/written-entities.ts";
+import type { Lookup } from "../planner/plan.ts";
+import type { Compiler } from "./compiler.ts";
+import { unlessFailing } from "./expressions/deferred-errors.ts";
+import { paged, withWrites } from "./operators/key-scan.ts";
+import { OptionalMemory } from "./optional-memory.ts";
+import type { ExecutionState } from "./state.ts";
 
 type Pages = Generator<readonly Key[], void>;
 

@@ -1,10 +1,10 @@
-import type { EntityKind } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../storage/values/index.js";
-import type { FunctionSet } from "../functions/definition.js";
-import type { Assignment, Expr, Pipeline, Variable } from "../planner/plan.js";
-import type { Procedure } from "../procedure.js";
-import type { Cursor, Operator } from "./cursor.js";
-import type { ExecutionState, Row } from "./state.js";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import type { FunctionSet } from "../functions/definition.ts";
+import type { Assignment, Expr, Pipeline, Variable } from "../planner/plan.ts";
+import type { Procedure } from "../procedure.ts";
+import type { Cursor, Operator } from "./cursor.ts";
+import type { ExecutionState, Row } from "./state.ts";
 
 export type Evaluate = (row: Row, run: ExecutionState) => Value;
 export type Test = (row: Row, run: ExecutionState) => boolean;

@@ -1,8 +1,8 @@
 /** Adds the line of the current LOAD CSV record to the errors of expressions. */
 
-import { CypherError } from "../errors.js";
-import type { Step, StepOf } from "../planner/plan.js";
-import { END, type Operator } from "./cursor.js";
+import { CypherError } from "../errors.ts";
+import type { Step, StepOf } from "../planner/plan.ts";
+import { END, type Operator } from "./cursor.ts";
 
 type LoadCsv = StepOf<"load-csv">;
 

@@ -1,4 +1,4 @@
-import type { ExecutionState } from "./state.js";
+import type { ExecutionState } from "./state.ts";
 
 /** The cursor has no more rows. */
 export const END = 0;

@@ -1,6 +1,6 @@
-import { groupingKey, type Value } from "../../../storage/values/index.js";
-import { checkLength, type Reservation } from "./memory.js";
-import { Numbering } from "./numbering.js";
+import { groupingKey, type Value } from "../../../storage/values/index.ts";
+import { checkLength, type Reservation } from "./memory.ts";
+import { Numbering } from "./numbering.ts";
 
 const ENTRY_BYTES = 56;
 /** Two numbers below this combine into one that is exact. There are never more groups. */

@@ -1,12 +1,12 @@
-import { groupingKey, type Value } from "../../../storage/values/index.js";
-import type { Variable } from "../planner/plan.js";
-import type { Evaluate } from "./compiler.js";
-import { PAUSE, type Pauses } from "./cursor.js";
-import { isDeferrable } from "./expressions/deferred-errors.js";
-import { Reservation } from "./memory.js";
-import { KEY_BYTES } from "./operators/key-scan.js";
-import { RowBuffer } from "./row-buffer.js";
-import type { ExecutionState } from "./state.js";
+import { groupingKey, type Value } from "../../../storage/values/index.ts";
+import type { Variable } from "../planner/plan.ts";
+import type { Evaluate } from "./compiler.ts";
+import { PAUSE, type Pauses } from "./cursor.ts";
+import { isDeferrable } from "./expressions/deferred-errors.ts";
+import { Reservation } from "./memory.ts";
+import { KEY_BYTES } from "./operators/key-scan.ts";
+import { RowBuffer } from "./row-buffer.ts";
+import type { ExecutionState } from "./state.ts";
 
 /** The two sides of one equality. */
 export type JoinKey = Readonly<Record<"build" | "probe", Evaluate>>;

@@ -1,6 +1,6 @@
-import { kindOf, SORT_KEY_BYTES_KEPT, sortKey, type Value } from "../../../storage/values/index.js";
-import type { IndexRange, Seek } from "../planner/plan.js";
-import { unlessFailing } from "./expressions/deferred-errors.js";
+import { kindOf, SORT_KEY_BYTES_KEPT, sortKey, type Value } from "../../../storage/values/index.ts";
+import type { IndexRange, Seek } from "../planner/plan.ts";
+import { unlessFailing } from "./expressions/deferred-errors.ts";
 
 export interface KeyRange {
   readonly from: Uint8Array;

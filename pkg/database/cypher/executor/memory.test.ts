@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { TestGraph } from "../../../../test/support/cypher/test-graph.js";
-import { byteBudget } from "../../../base/index.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { TestGraph } from "../../../../test/support/cypher/test-graph.ts";
+import { byteBudget } from "../../../base/index.ts";
+import { CypherEngine } from "../index.ts";
 
 const MIB = 2 ** 20;
 const engine = new CypherEngine();

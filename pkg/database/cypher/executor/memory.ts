@@ -1,7 +1,7 @@
-import type { QueryMemory } from "../../../base/index.js";
-import { estimateBytes, isList, type Value } from "../../../storage/values/index.js";
-import { SMALLER_BATCHES } from "../change-limit.js";
-import { type CypherError, runtimeError } from "../errors.js";
+import type { QueryMemory } from "../../../base/index.ts";
+import { estimateBytes, isList, type Value } from "../../../storage/values/index.ts";
+import { SMALLER_BATCHES } from "../change-limit.ts";
+import { type CypherError, runtimeError } from "../errors.ts";
 
 /** The shared budget is drawn in such parts. The first is free, so that small statements never fail. */
 const GRANT_BYTES = 1024 * 1024;

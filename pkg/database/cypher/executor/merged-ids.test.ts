@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
 import { expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { CypherEngine } from "../index.ts";
 
 const engine = new CypherEngine({ procedures: [] });
 

@@ -3,7 +3,7 @@
  * common lock create the same entities. Members of different versions must agree on these texts.
  */
 
-import type { EntityKind } from "../../../storage/keyed-graph.js";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
 import {
   fromStored,
   normalizeNumbers,
@@ -11,8 +11,8 @@ import {
   toStored,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "./state.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "./state.ts";
 
 export interface NodeContent {
   readonly labels: readonly string[];

@@ -1,8 +1,8 @@
-import { compareUtf8 } from "../../../base/index.js";
-import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { toVector, type VectorQuery } from "../../../storage/values/index.js";
-import type { Reservation } from "./memory.js";
-import type { ExecutionState } from "./state.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import type { EntityKind, Key } from "../../../storage/keyed-graph.ts";
+import { toVector, type VectorQuery } from "../../../storage/values/index.ts";
+import type { Reservation } from "./memory.ts";
+import type { ExecutionState } from "./state.ts";
 
 export interface VectorSearch {
   readonly entity: EntityKind;
@@ -58,17 +58,21 @@ export function* nearestNeighbors(
 }
 
 class Candidates {
+  readonly entity: EntityKind;
+  readonly count: number;
+  readonly run: ExecutionState;
+  readonly memory: Reservation;
   /** A lower score cannot be among the best. */
   floor = 0;
   readonly #all: Neighbor[] = [];
   #reserved = 0;
 
-  constructor(
-    readonly entity: EntityKind,
-    readonly count: number,
-    readonly run: ExecutionState,
-    readonly memory: Reservation,
-  ) {}
+  constructor(entity: EntityKind, count: number, run: ExecutionState, memory: Reservation) {
+    this.entity = entity;
+    this.count = count;
+    this.run = run;
+    this.memory = memory;
+  }
 
   add(key: Key, score: number): void {
     const size = this.#all.push({ key, score, id: undefined });

@@ -1,6 +1,6 @@
-import { CypherError } from "../errors.js";
-import { Reservation } from "./memory.js";
-import type { ExecutionState } from "./state.js";
+import { CypherError } from "../errors.ts";
+import { Reservation } from "./memory.ts";
+import type { ExecutionState } from "./state.ts";
 
 /** The part of a statement's budget that one such structure may take. */
 const SHARE_MAX = 1 / 4;

@@ -1,4 +1,4 @@
-import type { Step } from "../planner/plan.js";
+import type { Step } from "../planner/plan.ts";
 
 /** Counts the rows and the reads of each step, for PROFILE. */
 export class Profiler {

@@ -6,10 +6,10 @@ import {
   NodeValue,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import { wrongType } from "../failures.js";
-import type { ExecutionState } from "./state.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import { wrongType } from "../failures.ts";
+import type { ExecutionState } from "./state.ts";
 
 /** @throws CypherError `InvalidPropertyType` for what no property can hold */
 export function checkProperty(value: Value, key: string, at: number | undefined): Value {

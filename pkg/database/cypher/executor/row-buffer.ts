@@ -1,9 +1,9 @@
-import type { Value } from "../../../storage/values/index.js";
-import type { Variable } from "../planner/plan.js";
-import type { Live } from "./compiler.js";
-import { drain, generated, type Operator, PAUSE, ROW, type Signals } from "./cursor.js";
-import { Reservation } from "./memory.js";
-import type { ExecutionState } from "./state.js";
+import type { Value } from "../../../storage/values/index.ts";
+import type { Variable } from "../planner/plan.ts";
+import type { Live } from "./compiler.ts";
+import { drain, generated, type Operator, PAUSE, ROW, type Signals } from "./cursor.ts";
+import { Reservation } from "./memory.ts";
+import type { ExecutionState } from "./state.ts";
 
 /** Saved rows: the slots of some variables, in one flat list. Its memory is accounted for. */
 export class RowBuffer {

@@ -1,14 +1,14 @@
-import type { Key } from "../../../storage/keyed-graph.js";
-import { float, type Value } from "../../../storage/values/index.js";
-import { ChangeLimitError } from "../change-limit.js";
-import type { Counters, QueryContext } from "../context.js";
-import type { CreationColumns } from "../graph/creation-columns.js";
-import { GraphView, type PropertyColumn } from "../graph/graph-view.js";
-import type { WriteSet } from "../graph/write-set.js";
-import { CYPHER_LIMITS } from "../limits.js";
-import type { Pipeline, Step } from "../planner/plan.js";
-import { MemoryTracker, Reservation } from "./memory.js";
-import { Profiler } from "./profiler.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import { float, type Value } from "../../../storage/values/index.ts";
+import { ChangeLimitError } from "../change-limit.ts";
+import type { Counters, QueryContext } from "../context.ts";
+import type { CreationColumns } from "../graph/creation-columns.ts";
+import { GraphView, type PropertyColumn } from "../graph/graph-view.ts";
+import type { WriteSet } from "../graph/write-set.ts";
+import { CYPHER_LIMITS } from "../limits.ts";
+import type { Pipeline, Step } from "../planner/plan.ts";
+import { MemoryTracker, Reservation } from "./memory.ts";
+import { Profiler } from "./profiler.ts";
 
 /** The values of all variables, by slot. A statement has one row, which its operators overwrite. */
 export type Row = Value[];

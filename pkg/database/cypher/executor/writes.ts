@@ -1,15 +1,15 @@
-import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { type EdgeValue, Float, type Value, type ValueMap } from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import type { CreationColumns } from "../graph/creation-columns.js";
-import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
-import { Neighbors } from "../graph/neighbors.js";
-import type { WriteRole } from "../graph/write-roles.js";
-import { labelSet } from "../graph/write-set.js";
-import type { Adjacency } from "../planner/plan.js";
-import type { EdgeContent, NodeContent } from "./merged-ids.js";
-import { withoutNulls } from "./property-values.js";
-import type { ExecutionState } from "./state.js";
+import type { EntityKind, Key } from "../../../storage/keyed-graph.ts";
+import { type EdgeValue, Float, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import type { CreationColumns } from "../graph/creation-columns.ts";
+import type { EdgeEntry, NodeEntry } from "../graph/entries.ts";
+import { Neighbors } from "../graph/neighbors.ts";
+import type { WriteRole } from "../graph/write-roles.ts";
+import { labelSet } from "../graph/write-set.ts";
+import type { Adjacency } from "../planner/plan.ts";
+import type { EdgeContent, NodeContent } from "./merged-ids.ts";
+import { withoutNulls } from "./property-values.ts";
+import type { ExecutionState } from "./state.ts";
 
 type Entry = NodeEntry | EdgeEntry;
 

@@ -7,10 +7,10 @@ import {
   order,
   toNumber,
   type Value,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import { ANY, FLOAT, INTEGER, LIST, type StaticType } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 /** The state of an aggregate function for one group. It receives only non-null values. */
 export interface Aggregate {
@@ -56,8 +56,11 @@ class Average implements Aggregate {
 }
 
 class Extreme implements Aggregate {
+  readonly sign: 1 | -1;
   #found: Value = null;
-  constructor(readonly sign: 1 | -1) {}
+  constructor(sign: 1 | -1) {
+    this.sign = sign;
+  }
   add(value: Value): void {
     if (this.#found === null || order(value, this.#found) * this.sign > 0) this.#found = value;
   }
@@ -81,10 +84,13 @@ class Collect implements Aggregate {
  * values with a small variance.
  */
 class Deviation implements Aggregate {
+  readonly isSample: boolean;
   #count = 0;
   #mean = 0;
   #squares = 0;
-  constructor(readonly isSample: boolean) {}
+  constructor(isSample: boolean) {
+    this.isSample = isSample;
+  }
   add(value: Value): void {
     const number = toNumber(value as Numeric);
     this.#count += 1;
@@ -99,11 +105,12 @@ class Deviation implements Aggregate {
 }
 
 class Percentile implements Aggregate {
+  readonly share: number;
+  readonly isContinuous: boolean;
   readonly #values: Value[] = [];
-  constructor(
-    readonly share: number,
-    readonly isContinuous: boolean,
-  ) {
+  constructor(share: number, isContinuous: boolean) {
+    this.share = share;
+    this.isContinuous = isContinuous;
     if (share >= 0 && share <= 1) return;
     const message = `The percentile must be between 0.0 and 1.0, not ${share}`;
     throw runtimeError("ArgumentError", "NumberOutOfRange", message);

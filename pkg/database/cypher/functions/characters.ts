@@ -1,4 +1,4 @@
-import type { ExecutionState } from "../executor/state.js";
+import type { ExecutionState } from "../executor/state.ts";
 
 /** A string's code points. The list takes several times the memory of the string. */
 export function charactersOf(text: string, run: ExecutionState): string[] {

@@ -6,9 +6,9 @@ import {
   type Temporal,
   temporalComponent,
   type Value,
-} from "../../../storage/values/index.js";
-import { TEMPORAL_KINDS } from "../../../storage/values/value.js";
-import { runtimeError } from "../errors.js";
+} from "../../../storage/values/index.ts";
+import { TEMPORAL_KINDS } from "../../../storage/values/value.ts";
+import { runtimeError } from "../errors.ts";
 
 const TEMPORAL: ReadonlySet<string> = new Set(TEMPORAL_KINDS);
 

@@ -7,10 +7,10 @@ import {
   scalarToString,
   toNumber,
   type Value,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import { BOOLEAN, FLOAT, INTEGER, listOf, STRING, type StaticType } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 /**
  * Converts a value to one target type. Returns undefined if the value's type is not convertible,

@@ -1,6 +1,6 @@
-import type { Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { StaticType } from "../types.js";
+import type { Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { StaticType } from "../types.ts";
 
 /** The functions that a query can call; found without regard to case. */
 export interface FunctionSet {

@@ -5,12 +5,12 @@ import {
   type DocumentTexts,
   termsOf,
   textsOf,
-} from "../../../storage/fulltext/index.js";
-import type { FulltextIndex } from "../../../storage/keyed-graph.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { EdgeEntry, NodeEntry } from "../graph/entries.js";
-import type { WriteSet } from "../graph/write-set.js";
-import { namesOf } from "../graph/written-entities.js";
+} from "../../../storage/fulltext/index.ts";
+import type { FulltextIndex } from "../../../storage/keyed-graph.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { EdgeEntry, NodeEntry } from "../graph/entries.ts";
+import type { WriteSet } from "../graph/write-set.ts";
+import { namesOf } from "../graph/written-entities.ts";
 
 /** The written entities that may differ from what the index holds. */
 export function* writtenDocuments(

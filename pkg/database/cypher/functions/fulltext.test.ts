@@ -1,10 +1,10 @@
 import { afterAll, describe, expect, it, vi } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { TestGraph } from "../../../../test/support/cypher/test-graph.js";
-import { byteBudget } from "../../../base/index.js";
-import { parseQuery, search } from "../../../storage/fulltext/index.js";
-import type { FulltextIndex } from "../../../storage/keyed-graph.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { TestGraph } from "../../../../test/support/cypher/test-graph.ts";
+import { byteBudget } from "../../../base/index.ts";
+import { parseQuery, search } from "../../../storage/fulltext/index.ts";
+import type { FulltextIndex } from "../../../storage/keyed-graph.ts";
+import { CypherEngine } from "../index.ts";
 
 const DOCUMENTS = 12_000;
 const graph = new TestGraph();

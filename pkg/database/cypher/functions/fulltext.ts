@@ -6,13 +6,13 @@ import {
   parseQuery,
   SearchSyntaxError,
   search,
-} from "../../../storage/fulltext/index.js";
-import type { EntityKind, FulltextIndex, Key } from "../../../storage/keyed-graph.js";
-import { Float, float, isMap, type Value } from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import type { WriteSet } from "../graph/write-set.js";
-import type { Procedure } from "../procedure.js";
-import { overlayAnalyzer, writtenDocuments } from "./fulltext-writes.js";
+} from "../../../storage/fulltext/index.ts";
+import type { EntityKind, FulltextIndex, Key } from "../../../storage/keyed-graph.ts";
+import { Float, float, isMap, type Value } from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import type { WriteSet } from "../graph/write-set.ts";
+import type { Procedure } from "../procedure.ts";
+import { overlayAnalyzer, writtenDocuments } from "./fulltext-writes.ts";
 
 type Rows = Iterable<readonly Value[] | null>;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { float, type Value } from "../../../storage/values/index.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { float, type Value } from "../../../storage/values/index.ts";
+import { CypherEngine } from "../index.ts";
 
 const session = new Session(new CypherEngine());
 const PARAMETERS = new Map<string, Value>([

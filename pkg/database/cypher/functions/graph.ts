@@ -5,11 +5,11 @@ import {
   numericId,
   type PathValue,
   type Value,
-} from "../../../storage/values/index.js";
-import { VirtualEdge } from "../apoc/virtual.js";
-import type { ExecutionState } from "../executor/state.js";
-import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { VirtualEdge } from "../apoc/virtual.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { ANY, EDGE, INTEGER, listOf, MAP, NODE, STRING } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 const entity = { name: "entity", kinds: ["node", "edge"] } as const;
 const node = { name: "node", kinds: ["node"] } as const;

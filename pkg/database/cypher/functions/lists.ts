@@ -6,13 +6,13 @@ import {
   isMap,
   kindOf,
   type Value,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import type { ExecutionState } from "../executor/state.js";
-import { CYPHER_LIMITS } from "../limits.js";
-import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../types.js";
-import { charactersOf, countCharacters } from "./characters.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { CYPHER_LIMITS } from "../limits.ts";
+import { ANY, BOOLEAN, INTEGER, LIST, listOf, STRING } from "../types.ts";
+import { charactersOf, countCharacters } from "./characters.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 const list = { name: "list", kinds: ["list"] } as const;
 

@@ -1,5 +1,5 @@
-import { INTEGER, STRING } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+import { INTEGER, STRING } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 /** `call` gives the result outside LOAD CSV. `compile/csv-position.ts` reads it from the row. */
 export const LOAD_CSV_FUNCTIONS: readonly FunctionDefinition[] = [

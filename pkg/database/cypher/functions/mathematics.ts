@@ -1,8 +1,8 @@
-import { Float, float, toNumber, type Value } from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import type { ExecutionState } from "../executor/state.js";
-import { BOOLEAN, FLOAT, INTEGER, NUMBER, STRING, type StaticType } from "../types.js";
-import type { FunctionDefinition, FunctionParameter } from "./definition.js";
+import { Float, float, toNumber, type Value } from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { BOOLEAN, FLOAT, INTEGER, NUMBER, STRING, type StaticType } from "../types.ts";
+import type { FunctionDefinition, FunctionParameter } from "./definition.ts";
 
 type Numeric = number | bigint | Float;
 const number: FunctionParameter = { name: "number", kinds: ["number"] };

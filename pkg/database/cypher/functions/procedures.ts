@@ -1,8 +1,8 @@
-import { UTIL_PROCEDURES } from "../apoc/control.js";
-import type { QueryContext } from "../context.js";
-import type { Procedure } from "../procedure.js";
-import { FULLTEXT_PROCEDURES } from "./fulltext.js";
-import { VECTOR_PROCEDURES } from "./vector-procedures.js";
+import { UTIL_PROCEDURES } from "../apoc/control.ts";
+import type { QueryContext } from "../context.ts";
+import type { Procedure } from "../procedure.ts";
+import { FULLTEXT_PROCEDURES } from "./fulltext.ts";
+import { VECTOR_PROCEDURES } from "./vector-procedures.ts";
 
 function listing(
   name: string,

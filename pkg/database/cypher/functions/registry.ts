@@ -1,15 +1,15 @@
-import { APOC_FUNCTIONS } from "../apoc/functions.js";
-import { AGGREGATING_FUNCTIONS } from "./aggregates.js";
-import { CONVERSION_FUNCTIONS } from "./conversions.js";
-import type { FunctionDefinition, FunctionSet } from "./definition.js";
-import { GRAPH_FUNCTIONS } from "./graph.js";
-import { LIST_FUNCTIONS } from "./lists.js";
-import { LOAD_CSV_FUNCTIONS } from "./load-csv.js";
-import { MATHEMATICAL_FUNCTIONS } from "./mathematics.js";
-import { SPATIAL_FUNCTIONS } from "./spatial.js";
-import { STRING_FUNCTIONS } from "./strings.js";
-import { TEMPORAL_FUNCTIONS } from "./temporal.js";
-import { VECTOR_FUNCTIONS } from "./vectors.js";
+import { APOC_FUNCTIONS } from "../apoc/functions.ts";
+import { AGGREGATING_FUNCTIONS } from "./aggregates.ts";
+import { CONVERSION_FUNCTIONS } from "./conversions.ts";
+import type { FunctionDefinition, FunctionSet } from "./definition.ts";
+import { GRAPH_FUNCTIONS } from "./graph.ts";
+import { LIST_FUNCTIONS } from "./lists.ts";
+import { LOAD_CSV_FUNCTIONS } from "./load-csv.ts";
+import { MATHEMATICAL_FUNCTIONS } from "./mathematics.ts";
+import { SPATIAL_FUNCTIONS } from "./spatial.ts";
+import { STRING_FUNCTIONS } from "./strings.ts";
+import { TEMPORAL_FUNCTIONS } from "./temporal.ts";
+import { VECTOR_FUNCTIONS } from "./vectors.ts";
 
 const ALL = [
   ...AGGREGATING_FUNCTIONS,

@@ -6,11 +6,11 @@ import {
   pointDistance,
   toNumber,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { isNumeric } from "../../../storage/values/numbers.js";
-import { runtimeError } from "../errors.js";
-import { BOOLEAN, FLOAT } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { isNumeric } from "../../../storage/values/numbers.ts";
+import { runtimeError } from "../errors.ts";
+import { BOOLEAN, FLOAT } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 const SYSTEMS: Readonly<Record<string, number>> = {
   cartesian: 7203,

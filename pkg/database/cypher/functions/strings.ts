@@ -1,10 +1,10 @@
-import { isList, type Value } from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import { isLarge } from "../executor/memory.js";
-import type { ExecutionState } from "../executor/state.js";
-import { INTEGER, listOf, STRING, type StaticType } from "../types.js";
-import { charactersOf, countCharacters } from "./characters.js";
-import type { FunctionDefinition, FunctionParameter } from "./definition.js";
+import { isList, type Value } from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import { isLarge } from "../executor/memory.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { INTEGER, listOf, STRING, type StaticType } from "../types.ts";
+import { charactersOf, countCharacters } from "./characters.ts";
+import type { FunctionDefinition, FunctionParameter } from "./definition.ts";
 
 const text: FunctionParameter = { name: "text", kinds: ["string"] };
 const count = (name: string): FunctionParameter => ({ name, kinds: ["integer"] });

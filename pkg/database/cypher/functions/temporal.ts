@@ -8,10 +8,10 @@ import {
   type Temporal,
   truncateTemporal,
   type Value,
-} from "../../../storage/values/index.js";
-import type { ExecutionState } from "../executor/state.js";
-import { INTEGER, type StaticType } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { INTEGER, type StaticType } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 const KINDS = ["date", "time", "localtime", "datetime", "localdatetime"] as const;
 type Kind = (typeof KINDS)[number];

@@ -1,18 +1,18 @@
-import type { EntityKind } from "../../../storage/keyed-graph.js";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
 import {
   type EdgeValue,
   float,
   type NodeValue,
   type Value,
   VectorQuery,
-} from "../../../storage/values/index.js";
-import type { ProcedureField } from "../context.js";
-import { Reservation } from "../executor/memory.js";
-import { nearestNeighbors, type VectorSearch } from "../executor/nearest-neighbors.js";
-import type { ExecutionState } from "../executor/state.js";
-import { entryOf, patchProperties } from "../executor/writes.js";
-import type { Procedure } from "../procedure.js";
-import { vectorOrProblem } from "./vectors.js";
+} from "../../../storage/values/index.ts";
+import type { ProcedureField } from "../context.ts";
+import { Reservation } from "../executor/memory.ts";
+import { nearestNeighbors, type VectorSearch } from "../executor/nearest-neighbors.ts";
+import type { ExecutionState } from "../executor/state.ts";
+import { entryOf, patchProperties } from "../executor/writes.ts";
+import type { Procedure } from "../procedure.ts";
+import { vectorOrProblem } from "./vectors.ts";
 
 const COLUMNS: Readonly<Record<EntityKind, ProcedureField>> = {
   node: { name: "node", type: "NODE" },

@@ -7,10 +7,10 @@ import {
   type Value,
   type Vector,
   VectorQuery,
-} from "../../../storage/values/index.js";
-import { type CypherError, runtimeError } from "../errors.js";
-import { FLOAT } from "../types.js";
-import type { FunctionDefinition } from "./definition.js";
+} from "../../../storage/values/index.ts";
+import { type CypherError, runtimeError } from "../errors.ts";
+import { FLOAT } from "../types.ts";
+import type { FunctionDefinition } from "./definition.ts";
 
 /** The similarity of each function, by its name. */
 export const SIMILARITIES: ReadonlyMap<string, Similarity> = new Map([

@@ -5,8 +5,8 @@ import {
   nodeFromStored,
   storedText,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, NodeEntry } from "./entries.js";
+} from "../../../storage/values/index.ts";
+import type { EdgeEntry, NodeEntry } from "./entries.ts";
 
 /** The net change to a node that exists in the snapshot. */
 export interface NodeChange {

@@ -1,6 +1,6 @@
-import type { Key } from "../../../storage/keyed-graph.js";
-import { EdgeValue, type Value, type ValueMap } from "../../../storage/values/index.js";
-import type { WriteSet } from "./write-set.js";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import { EdgeValue, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import type { WriteSet } from "./write-set.ts";
 
 /** What many entities have in common. */
 export interface ColumnShape {

@@ -1,6 +1,6 @@
-import type { SourceEdge, SourceNode } from "../../../storage/graph-source.js";
-import type { Key } from "../../../storage/keyed-graph.js";
-import type { EdgeValue, NodeValue, ValueMap } from "../../../storage/values/index.js";
+import type { SourceEdge, SourceNode } from "../../../storage/graph-source.ts";
+import type { Key } from "../../../storage/keyed-graph.ts";
+import type { EdgeValue, NodeValue, ValueMap } from "../../../storage/values/index.ts";
 
 /** How MERGE created an entity that another region may create too. */
 export interface MergeOrigin {

@@ -1,6 +1,6 @@
 /** Indexes over the entries of a write set. */
 
-import type { Key, RangeSeek } from "../../../storage/keyed-graph.js";
+import type { Key, RangeSeek } from "../../../storage/keyed-graph.ts";
 
 export interface EntryIndex<E> {
   /** Either entry may be absent. If both are present, they have the same key. */

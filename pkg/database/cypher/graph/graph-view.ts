@@ -4,7 +4,7 @@ import {
   type EntityKind,
   type Key,
   type KeyedGraph,
-} from "../../../storage/keyed-graph.js";
+} from "../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   edgeFromStored,
@@ -17,10 +17,10 @@ import {
   type PropertySource,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { runtimeError } from "../errors.js";
-import type { EdgeEntry, NodeEntry } from "./entries.js";
-import type { WriteSet } from "./write-set.js";
+} from "../../../storage/values/index.ts";
+import { runtimeError } from "../errors.ts";
+import type { EdgeEntry, NodeEntry } from "./entries.ts";
+import type { WriteSet } from "./write-set.ts";
 
 type Entity = NodeValue | EdgeValue;
 
@@ -42,9 +42,12 @@ class EdgeHandle extends EdgeValue {
 }
 
 class LazyProperties implements PropertySource {
+  readonly view: GraphView;
   handle: Entity | undefined;
 
-  constructor(readonly view: GraphView) {}
+  constructor(view: GraphView) {
+    this.view = view;
+  }
 
   read(): ValueMap {
     return this.view.current(this.handle as Entity)?.properties ?? NOTHING;

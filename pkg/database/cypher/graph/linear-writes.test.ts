@@ -1,8 +1,8 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { measure, sampleGraph } from "../../../../test/support/cypher/work.js";
-import { WRITE_FORMS, WRITE_SERIES } from "../../../../test/support/cypher/write-forms.js";
-import { CypherEngine, WriteSet } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { measure, sampleGraph } from "../../../../test/support/cypher/work.ts";
+import { WRITE_FORMS, WRITE_SERIES } from "../../../../test/support/cypher/write-forms.ts";
+import { CypherEngine, WriteSet } from "../index.ts";
 
 const SMALL = 100;
 const LARGE = 10 * SMALL;

@@ -1,8 +1,8 @@
-import { ANY_TYPE, type Key, type KeyedGraph, type Links } from "../../../storage/keyed-graph.js";
-import type { Adjacency } from "../planner/plan.js";
-import type { EdgeEntry } from "./entries.js";
-import type { WriteSet } from "./write-set.js";
-import type { Incidence } from "./written-entities.js";
+import { ANY_TYPE, type Key, type KeyedGraph, type Links } from "../../../storage/keyed-graph.ts";
+import type { Adjacency } from "../planner/plan.ts";
+import type { EdgeEntry } from "./entries.ts";
+import type { WriteSet } from "./write-set.ts";
+import type { Incidence } from "./written-entities.ts";
 
 const NONE: readonly Key[] = [];
 

@@ -1,5 +1,5 @@
-import type { EntityKind, Key } from "../../../storage/keyed-graph.js";
-import { CYPHER_LIMITS } from "../limits.js";
+import type { EntityKind, Key } from "../../../storage/keyed-graph.ts";
+import { CYPHER_LIMITS } from "../limits.ts";
 
 export interface SavedReads extends Record<EntityKind, readonly (readonly [Key, number])[]> {
   readonly oldest: number;

@@ -1,15 +1,15 @@
 /** A write set as plain data, which can be sent to another thread. */
 
-import type { JsonValue } from "../../../base/index.js";
+import type { JsonValue } from "../../../base/index.ts";
 import {
   EdgeValue,
   fromStored,
   NodeValue,
   toStored,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
-import type { SavedReads } from "./read-tracker.js";
+} from "../../../storage/values/index.ts";
+import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.ts";
+import type { SavedReads } from "./read-tracker.ts";
 
 /** Pairs, because an object would reorder keys that are integers. */
 type SavedMap = readonly (readonly [string, JsonValue])[];

@@ -1,7 +1,7 @@
-import { type Key, type Links, lowerBound } from "../../../storage/keyed-graph.js";
-import { type Adjacency, REVERSED } from "../planner/plan.js";
-import { Neighbors } from "./neighbors.js";
-import type { WriteSet } from "./write-set.js";
+import { type Key, type Links, lowerBound } from "../../../storage/keyed-graph.ts";
+import { type Adjacency, REVERSED } from "../planner/plan.ts";
+import { Neighbors } from "./neighbors.ts";
+import type { WriteSet } from "./write-set.ts";
 
 /** The relationships of one type and direction at a node, ordered by their other end. */
 interface SortedList extends Links {

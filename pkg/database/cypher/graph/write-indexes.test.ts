@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { CACHES, TestGraph } from "../../../../test/support/cypher/test-graph.js";
-import { measure, sampleGraph, withoutRules } from "../../../../test/support/cypher/work.js";
-import { runsOf } from "../../../../test/support/lane-sampling.js";
-import { byteBudget } from "../../../base/index.js";
-import { seededRandom } from "../../../simulation/index.js";
-import { CypherEngine, RULE_NAMES, WriteSet } from "../index.js";
-import { OrderedIndex } from "./entry-indexes.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { CACHES, TestGraph } from "../../../../test/support/cypher/test-graph.ts";
+import { measure, sampleGraph, withoutRules } from "../../../../test/support/cypher/work.ts";
+import { runsOf } from "../../../../test/support/lane-sampling.ts";
+import { byteBudget } from "../../../base/index.ts";
+import { seededRandom } from "../../../simulation/index.ts";
+import { CypherEngine, RULE_NAMES, WriteSet } from "../index.ts";
+import { OrderedIndex } from "./entry-indexes.ts";
 
 const SETUP = `CREATE (h:H) WITH h UNWIND range(1, 60) AS i
   CREATE (h)-[:X {w: i % 25}]->(:N {a: i % 2, b: i, c: i % 7})`;

@@ -1,5 +1,5 @@
-import type { ValueMap } from "../../../storage/values/index.js";
-import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.js";
+import type { ValueMap } from "../../../storage/values/index.ts";
+import type { EdgeEntry, MergeOrigin, NodeEntry } from "./entries.ts";
 
 /**
  * How an assigned value relates to the entity, which decides how regions merge it.

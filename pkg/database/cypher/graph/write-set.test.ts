@@ -1,9 +1,9 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { TestGraph } from "../../../../test/support/cypher/test-graph.js";
-import type { Value } from "../../../storage/values/index.js";
-import { CypherEngine, WriteSet } from "../index.js";
-import { CYPHER_LIMITS } from "../limits.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { TestGraph } from "../../../../test/support/cypher/test-graph.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import { CypherEngine, WriteSet } from "../index.ts";
+import { CYPHER_LIMITS } from "../limits.ts";
 
 const map = (entries: Readonly<Record<string, Value>>) => new Map(Object.entries(entries));
 

@@ -1,19 +1,19 @@
-import { compareUtf8 } from "../../../base/index.js";
-import type { QuerySource } from "../../../storage/graph-source.js";
-import type { ChangePosition, EntityKind, Key } from "../../../storage/keyed-graph.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import type { QuerySource } from "../../../storage/graph-source.ts";
+import type { ChangePosition, EntityKind, Key } from "../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   edgeFromStored,
   NodeValue,
   nodeFromStored,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { type NetChanges, netChanges } from "./changes.js";
-import type { Annotations, EdgeEntry, Entries, NodeEntry } from "./entries.js";
-import { ReadTracker } from "./read-tracker.js";
-import { loadEdge, loadNode, type SavedWriteSet, saveEdge, saveNode } from "./saved-write-set.js";
-import { incrementedAfter, originAfter, type WriteRole } from "./write-roles.js";
-import { WrittenEntities } from "./written-entities.js";
+} from "../../../storage/values/index.ts";
+import { type NetChanges, netChanges } from "./changes.ts";
+import type { Annotations, EdgeEntry, Entries, NodeEntry } from "./entries.ts";
+import { ReadTracker } from "./read-tracker.ts";
+import { loadEdge, loadNode, type SavedWriteSet, saveEdge, saveNode } from "./saved-write-set.ts";
+import { incrementedAfter, originAfter, type WriteRole } from "./write-roles.ts";
+import { WrittenEntities } from "./written-entities.ts";
 
 /** The version of an entity that the commit validates; 0 if it did not exist. */
 export interface ReadSetEntry {

@@ -1,4 +1,4 @@
-import type { Key, RangeSeek, SearchIndex } from "../../../storage/keyed-graph.js";
+import type { Key, RangeSeek, SearchIndex } from "../../../storage/keyed-graph.ts";
 import {
   groupingKey,
   NodeValue,
@@ -6,9 +6,9 @@ import {
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, NodeEntry } from "./entries.js";
-import { type EntryIndex, HashIndex, OrderedIndex, type OrderedKey } from "./entry-indexes.js";
+} from "../../../storage/values/index.ts";
+import type { EdgeEntry, NodeEntry } from "./entries.ts";
+import { type EntryIndex, HashIndex, OrderedIndex, type OrderedKey } from "./entry-indexes.ts";
 
 type Entry = NodeEntry | EdgeEntry;
 

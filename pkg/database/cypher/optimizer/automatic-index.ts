@@ -1,8 +1,8 @@
-import type { EntityKind } from "../../../storage/keyed-graph.js";
-import { tested } from "../planner/lenient-steps.js";
-import type { Expr, Lookup, Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
-import { requiredLabels } from "../planner/seeks.js";
-import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.js";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
+import { tested } from "../planner/lenient-steps.ts";
+import type { Expr, Lookup, Pipeline, Step, StepOf, Variable } from "../planner/plan.ts";
+import { requiredLabels } from "../planner/seeks.ts";
+import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.ts";
 
 /**
  * Lets a pipeline that runs for each row, such as the match of a MERGE, hash the entities that it

@@ -1,10 +1,10 @@
-import type { Pipeline, Step } from "../planner/plan.js";
-import { contains, isVolatile, transform } from "../planner/traversal.js";
-import { countLastHop } from "./count-last-hop.js";
-import { intersectLists } from "./intersect-lists.js";
-import { withBuildFilter, withRuntimeFilter } from "./runtime-filter.js";
-import { scanRelationships } from "./scan-relationships.js";
-import { scanWideRanges } from "./scan-wide-ranges.js";
+import type { Pipeline, Step } from "../planner/plan.ts";
+import { contains, isVolatile, transform } from "../planner/traversal.ts";
+import { countLastHop } from "./count-last-hop.ts";
+import { intersectLists } from "./intersect-lists.ts";
+import { withBuildFilter, withRuntimeFilter } from "./runtime-filter.ts";
+import { scanRelationships } from "./scan-relationships.ts";
+import { scanWideRanges } from "./scan-wide-ranges.ts";
 
 /** The first enables the others. */
 export const BATCH_RULES = [

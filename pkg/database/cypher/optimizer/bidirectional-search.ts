@@ -1,4 +1,4 @@
-import type { Pipeline, Segment, Step } from "../planner/plan.js";
+import type { Pipeline, Segment, Step } from "../planner/plan.ts";
 
 /** Searches for one shortest path between two known nodes from both ends at once. */
 export function bidirectionalSearch(pipeline: Pipeline): Pipeline {

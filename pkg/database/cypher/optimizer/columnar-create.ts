@@ -1,5 +1,5 @@
-import type { Pipeline } from "../planner/plan.js";
-import { contains, hasEffects, slotsIn } from "../planner/traversal.js";
+import type { Pipeline } from "../planner/plan.ts";
+import { contains, hasEffects, slotsIn } from "../planner/traversal.ts";
 
 /**
  * Marks the only write of a statement as columnar if it is a CREATE whose entities nothing in the

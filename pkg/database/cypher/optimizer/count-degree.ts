@@ -1,5 +1,5 @@
-import { type Expr, type Pipeline, REVERSED } from "../planner/plan.js";
-import { transform } from "../planner/traversal.js";
+import { type Expr, type Pipeline, REVERSED } from "../planner/plan.ts";
+import { transform } from "../planner/traversal.ts";
 
 /** Replaces `COUNT { (n)-[:TYPE]->() }` by the lengths of the node's adjacency lists. */
 export function countDegree(pipeline: Pipeline): Pipeline {

@@ -1,6 +1,6 @@
-import type { AggregateCall, Expr, Relationship, Step, StepOf } from "../planner/plan.js";
-import { slotsIn } from "../planner/traversal.js";
-import { isInfallibleTest } from "./infallible.js";
+import type { AggregateCall, Expr, Relationship, Step, StepOf } from "../planner/plan.ts";
+import { slotsIn } from "../planner/traversal.ts";
+import { isInfallibleTest } from "./infallible.ts";
 
 /** Aggregates that can take a number of equal rows at once. */
 const TAKES_WEIGHTS: ReadonlySet<string> = new Set(["count", "min", "max"]);

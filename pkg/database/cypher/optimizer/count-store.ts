@@ -1,5 +1,5 @@
-import type { AggregateCall, Pattern, Pipeline, StepOf, Variable } from "../planner/plan.js";
-import { requiredLabels } from "../planner/seeks.js";
+import type { AggregateCall, Pattern, Pipeline, StepOf, Variable } from "../planner/plan.ts";
+import { requiredLabels } from "../planner/seeks.ts";
 
 /** Answers `MATCH (n:Label) RETURN count(n)`, and the same for a type, from the stored counts. */
 export function countStore(pipeline: Pipeline): Pipeline {

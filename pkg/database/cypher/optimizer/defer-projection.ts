@@ -1,5 +1,5 @@
-import type { Assignment, Pipeline, Step } from "../planner/plan.js";
-import { isVolatile, slotsIn } from "../planner/traversal.js";
+import type { Assignment, Pipeline, Step } from "../planner/plan.ts";
+import { isVolatile, slotsIn } from "../planner/traversal.ts";
 
 /** Computes the values that a top-k sort does not need after its limit, for only the rows that pass. */
 export function deferProjection({ steps: given, ...pipeline }: Pipeline): Pipeline {

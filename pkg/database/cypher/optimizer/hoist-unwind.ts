@@ -1,10 +1,10 @@
-import { listLength } from "../planner/cost-model.js";
-import { type PatternPlan, planPattern } from "../planner/join-order.js";
-import type { PlanningContext } from "../planner/partial-plan.js";
-import type { Pattern, Step } from "../planner/plan.js";
-import { isVolatile, slotsIn } from "../planner/traversal.js";
-import { isInfallible } from "./infallible.js";
-import { canMerge, merged } from "./merge-matches.js";
+import { listLength } from "../planner/cost-model.ts";
+import { type PatternPlan, planPattern } from "../planner/join-order.ts";
+import type { PlanningContext } from "../planner/partial-plan.ts";
+import type { Pattern, Step } from "../planner/plan.ts";
+import { isVolatile, slotsIn } from "../planner/traversal.ts";
+import { isInfallible } from "./infallible.ts";
+import { canMerge, merged } from "./merge-matches.ts";
 
 /**
  * Turns `MATCH a UNWIND list AS x MATCH b` into `UNWIND list AS x MATCH a, b` if that is cheaper,

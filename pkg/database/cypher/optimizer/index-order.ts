@@ -1,8 +1,8 @@
-import { suppliedOrder, type WantedOrder } from "../planner/access-paths.js";
-import { topRows } from "../planner/cost-model.js";
-import type { Pipeline, Step, StepOf, Variable } from "../planner/plan.js";
-import { isEntity } from "../planner/seeks.js";
-import { isVolatile } from "../planner/traversal.js";
+import { suppliedOrder, type WantedOrder } from "../planner/access-paths.ts";
+import { topRows } from "../planner/cost-model.ts";
+import type { Pipeline, Step, StepOf, Variable } from "../planner/plan.ts";
+import { isEntity } from "../planner/seeks.ts";
+import { isVolatile } from "../planner/traversal.ts";
 
 /** Steps that pass on all rows for one input row before they read the next, and have no effects. */
 const STREAMING: ReadonlySet<Step["op"]> = new Set([

@@ -1,7 +1,7 @@
-import type { BinaryOperator } from "../parser/ast.js";
-import type { Expr } from "../planner/plan.js";
-import { isEntity } from "../planner/seeks.js";
-import { contains } from "../planner/traversal.js";
+import type { BinaryOperator } from "../parser/ast.ts";
+import type { Expr } from "../planner/plan.ts";
+import { isEntity } from "../planner/seeks.ts";
+import { contains } from "../planner/traversal.ts";
 
 const TESTS: ReadonlySet<BinaryOperator> = new Set([
   "=",

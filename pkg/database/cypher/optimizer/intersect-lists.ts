@@ -1,4 +1,4 @@
-import type { Step, StepOf } from "../planner/plan.js";
+import type { Step, StepOf } from "../planner/plan.ts";
 
 /**
  * Joins an expansion with the one that closes a cycle at its new node. Their adjacency lists are then

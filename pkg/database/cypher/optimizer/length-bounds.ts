@@ -1,4 +1,4 @@
-import { repetitionsWithin } from "../planner/length-limits.js";
+import { repetitionsWithin } from "../planner/length-limits.ts";
 import type {
   Assignment,
   Connection,
@@ -11,8 +11,8 @@ import type {
   Selection,
   Step,
   Variable,
-} from "../planner/plan.js";
-import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.js";
+} from "../planner/plan.ts";
+import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.ts";
 
 type Part = Segment["part"];
 

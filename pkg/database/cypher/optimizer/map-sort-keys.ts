@@ -1,6 +1,6 @@
-import type { Assignment, Expr, ExprOf, Pipeline, Step } from "../planner/plan.js";
-import { isEntity } from "../planner/seeks.js";
-import { isInfallible } from "./infallible.js";
+import type { Assignment, Expr, ExprOf, Pipeline, Step } from "../planner/plan.ts";
+import { isEntity } from "../planner/seeks.ts";
+import { isInfallible } from "./infallible.ts";
 
 /**
  * In `RETURN n {.*} ORDER BY n.age`, the key is a field of the map. Reading it from the node instead

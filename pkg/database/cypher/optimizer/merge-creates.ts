@@ -1,5 +1,5 @@
-import type { Assignment, Creation, Pipeline, Step } from "../planner/plan.js";
-import { contains } from "../planner/traversal.js";
+import type { Assignment, Creation, Pipeline, Step } from "../planner/plan.ts";
+import { contains } from "../planner/traversal.ts";
 
 /**
  * Joins consecutive CREATE clauses, of which a script may have thousands. A clause that reads the

@@ -1,6 +1,6 @@
-import type { Connection, Pattern, Pipeline, Step } from "../planner/plan.js";
-import { isVolatile } from "../planner/traversal.js";
-import { isInfallibleTest } from "./infallible.js";
+import type { Connection, Pattern, Pipeline, Step } from "../planner/plan.ts";
+import { isVolatile } from "../planner/traversal.ts";
+import { isInfallibleTest } from "./infallible.ts";
 
 /** The planner's effort grows quickly with the size of a pattern. */
 const NODES_MAX = 12;

@@ -1,7 +1,7 @@
-import type { Expr, ExprOf, Pipeline } from "../planner/plan.js";
-import { isVolatile, slotsIn, transform, variablesIn } from "../planner/traversal.js";
-import { BOOLEAN, LIST } from "../types.js";
-import { isInfallible } from "./infallible.js";
+import type { Expr, ExprOf, Pipeline } from "../planner/plan.ts";
+import { isVolatile, slotsIn, transform, variablesIn } from "../planner/traversal.ts";
+import { BOOLEAN, LIST } from "../types.ts";
+import { isInfallible } from "./infallible.ts";
 
 /** Rewrites loops as the expressions that indexes, hash tables and degrees can answer, at any depth. */
 export function normalizeExpressions<Tree extends object>(tree: Tree): Tree {

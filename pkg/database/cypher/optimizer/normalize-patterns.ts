@@ -1,7 +1,7 @@
-import type { Expr, ExprOf, Pattern, Pipeline, Relationship } from "../planner/plan.js";
-import { isEntity } from "../planner/seeks.js";
-import { disjuncts } from "../planner/traversal.js";
-import { LIST } from "../types.js";
+import type { Expr, ExprOf, Pattern, Pipeline, Relationship } from "../planner/plan.ts";
+import { isEntity } from "../planner/seeks.ts";
+import { disjuncts } from "../planner/traversal.ts";
+import { LIST } from "../types.ts";
 
 /** Gives equivalent predicates of a pattern one form, which later rules recognize. */
 export function normalizePatterns(pipeline: Pipeline): Pipeline {

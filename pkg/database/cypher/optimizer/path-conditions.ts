@@ -1,9 +1,9 @@
 /** Recognizes the predicates that hold for a path exactly if they hold for each of its elements. */
 
-import type { Connection, Expr, Pattern, Repetition, Variable } from "../planner/plan.js";
-import { isEntity } from "../planner/seeks.js";
-import { conjuncts, contains, isVolatile, transform } from "../planner/traversal.js";
-import { BOOLEAN } from "../types.js";
+import type { Connection, Expr, Pattern, Repetition, Variable } from "../planner/plan.ts";
+import { isEntity } from "../planner/seeks.ts";
+import { conjuncts, contains, isVolatile, transform } from "../planner/traversal.ts";
+import { BOOLEAN } from "../types.ts";
 
 export interface Condition {
   readonly list: Expr;

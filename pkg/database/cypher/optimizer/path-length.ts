@@ -1,6 +1,6 @@
-import type { Assignment, Expr, Pipeline, Step, Variable } from "../planner/plan.js";
-import { contains, transform } from "../planner/traversal.js";
-import { BOOLEAN, INTEGER } from "../types.js";
+import type { Assignment, Expr, Pipeline, Step, Variable } from "../planner/plan.ts";
+import { contains, transform } from "../planner/traversal.ts";
+import { BOOLEAN, INTEGER } from "../types.ts";
 
 /** The relationship variables of each named path, by its slot. */
 type Paths = Map<number, { readonly edges: readonly Variable[]; readonly isOptional: boolean }>;

@@ -9,12 +9,12 @@ import type {
   Step,
   StepOf,
   Variable,
-} from "../planner/plan.js";
-import { requiredLabels, seeksOf } from "../planner/seeks.js";
-import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.js";
-import { BOOLEAN } from "../types.js";
-import { isInfallibleTest } from "./infallible.js";
-import { type Condition, conditionOf, type Elements, elementsOf } from "./path-conditions.js";
+} from "../planner/plan.ts";
+import { requiredLabels, seeksOf } from "../planner/seeks.ts";
+import { contains, isVolatile, transform, variablesIn } from "../planner/traversal.ts";
+import { BOOLEAN } from "../types.ts";
+import { isInfallibleTest } from "./infallible.ts";
+import { type Condition, conditionOf, type Elements, elementsOf } from "./path-conditions.ts";
 
 type Test = Condition["on"];
 
@@ -68,7 +68,11 @@ function pushFilters(match: Match, steps: Step[], from: number): void {
 }
 
 class Match {
-  constructor(public pattern: Pattern) {}
+  pattern: Pattern;
+
+  constructor(pattern: Pattern) {
+    this.pattern = pattern;
+  }
 
   pushOwn(): void {
     const given = this.pattern.predicates;

@@ -1,11 +1,11 @@
-import { isInOrder, type WantedOrder } from "../planner/access-paths.js";
-import { estimateRows } from "../planner/cost-model.js";
-import { type PatternPlan, planInOrder, planPattern } from "../planner/join-order.js";
-import type { PlanningContext } from "../planner/partial-plan.js";
-import type { Pattern, Pipeline, Step } from "../planner/plan.js";
-import { contains, hasEffects, isVolatile, lastUses, variablesIn } from "../planner/traversal.js";
-import { withUnwindFirst } from "./hoist-unwind.js";
-import { wantedOrder } from "./index-order.js";
+import { isInOrder, type WantedOrder } from "../planner/access-paths.ts";
+import { estimateRows } from "../planner/cost-model.ts";
+import { type PatternPlan, planInOrder, planPattern } from "../planner/join-order.ts";
+import type { PlanningContext } from "../planner/partial-plan.ts";
+import type { Pattern, Pipeline, Step } from "../planner/plan.ts";
+import { contains, hasEffects, isVolatile, lastUses, variablesIn } from "../planner/traversal.ts";
+import { withUnwindFirst } from "./hoist-unwind.ts";
+import { wantedOrder } from "./index-order.ts";
 
 /** A plain plan that is expected to win a race takes turns this many times as long. */
 const FAVORITE_SHARE = 4;

@@ -1,6 +1,6 @@
-import type { Pipeline, Step, Variable } from "../planner/plan.js";
-import { lastUses, variablesIn } from "../planner/traversal.js";
-import { isInfallible } from "./infallible.js";
+import type { Pipeline, Step, Variable } from "../planner/plan.ts";
+import { lastUses, variablesIn } from "../planner/traversal.ts";
+import { isInfallible } from "./infallible.ts";
 
 /** Drops the named paths that nothing reads, so that they do not restrict the planner. */
 export function pruneUnusedPaths(pipeline: Pipeline): Pipeline {

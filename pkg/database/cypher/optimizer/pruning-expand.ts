@@ -1,5 +1,5 @@
-import type { LengthRange, Pipeline, Step } from "../planner/plan.js";
-import { forEachBackwards, isVolatile, transform } from "../planner/traversal.js";
+import type { LengthRange, Pipeline, Step } from "../planner/plan.ts";
+import { forEachBackwards, isVolatile, transform } from "../planner/traversal.ts";
 
 /** The search for the nearest nodes recurses as deep as the minimum length. */
 const MINIMUM_MAX = 64;

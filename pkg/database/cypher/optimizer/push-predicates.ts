@@ -1,6 +1,6 @@
-import type { Expr, Pipeline, Step, Variable } from "../planner/plan.js";
-import { isVolatile, transform, variablesIn } from "../planner/traversal.js";
-import { isInfallibleTest } from "./infallible.js";
+import type { Expr, Pipeline, Step, Variable } from "../planner/plan.ts";
+import { isVolatile, transform, variablesIn } from "../planner/traversal.ts";
+import { isInfallibleTest } from "./infallible.ts";
 
 /** Moves a predicate into the earlier MATCH that binds its variables, where an index can answer it. */
 export function pushPredicates(pipeline: Pipeline): Pipeline {

@@ -1,7 +1,7 @@
-import { isList } from "../../../storage/values/index.js";
-import type { Expr, Pattern, Pipeline, Variable } from "../planner/plan.js";
-import { requiredLabels } from "../planner/seeks.js";
-import { disjuncts } from "../planner/traversal.js";
+import { isList } from "../../../storage/values/index.ts";
+import type { Expr, Pattern, Pipeline, Variable } from "../planner/plan.ts";
+import { requiredLabels } from "../planner/seeks.ts";
+import { disjuncts } from "../planner/traversal.ts";
 
 /** Turns `-[r]-> WHERE r:T`, or `type(r) = 'T'`, into `-[r:T]->`, which reads only that type. */
 export function relationshipTypes(pipeline: Pipeline): Pipeline {

@@ -1,6 +1,6 @@
-import type { Expr, Pipeline, Step, StepOf } from "../planner/plan.js";
-import { contains, isVolatile, transform } from "../planner/traversal.js";
-import { isInfallible } from "./infallible.js";
+import type { Expr, Pipeline, Step, StepOf } from "../planner/plan.ts";
+import { contains, isVolatile, transform } from "../planner/traversal.ts";
+import { isInfallible } from "./infallible.ts";
 
 /** A filter evaluates its key a second time for the rows that pass. */
 const isPlain = (key: Expr): boolean =>

@@ -1,7 +1,7 @@
-import type { Expr, Labels, Step, StepOf } from "../planner/plan.js";
-import { contains, slotsIn } from "../planner/traversal.js";
-import { BOOLEAN } from "../types.js";
-import { isInfallibleTest } from "./infallible.js";
+import type { Expr, Labels, Step, StepOf } from "../planner/plan.ts";
+import { contains, slotsIn } from "../planner/traversal.ts";
+import { BOOLEAN } from "../types.ts";
+import { isInfallibleTest } from "./infallible.ts";
 
 /** The scan passes over all relationships, so the expansion must be expected to visit this share. */
 const SHARE_MIN = 1 / 4;

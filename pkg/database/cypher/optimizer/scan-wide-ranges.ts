@@ -1,8 +1,8 @@
-import { canFail, tested } from "../planner/lenient-steps.js";
-import type { Expr, Seek, Step } from "../planner/plan.js";
-import { seeksOf } from "../planner/seeks.js";
-import { transform } from "../planner/traversal.js";
-import { ANY } from "../types.js";
+import { canFail, tested } from "../planner/lenient-steps.ts";
+import type { Expr, Seek, Step } from "../planner/plan.ts";
+import { seeksOf } from "../planner/seeks.ts";
+import { transform } from "../planner/traversal.ts";
+import { ANY } from "../types.ts";
 
 /** Stands for a sought value, which the index lookup has computed without an error. */
 const COMPUTED: Expr = { kind: "parameter", name: "", type: ANY, at: 0 };

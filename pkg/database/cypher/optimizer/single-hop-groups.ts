@@ -6,9 +6,9 @@ import type {
   Relationship,
   Repetition,
   Variable,
-} from "../planner/plan.js";
-import { isVolatile, variablesIn } from "../planner/traversal.js";
-import { groupOf } from "./path-conditions.js";
+} from "../planner/plan.ts";
+import { isVolatile, variablesIn } from "../planner/traversal.ts";
+import { groupOf } from "./path-conditions.ts";
 
 /**
  * Turns a quantified path pattern of one relationship into a variable-length relationship, which has

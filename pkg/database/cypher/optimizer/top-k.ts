@@ -1,4 +1,4 @@
-import type { Pipeline, Step } from "../planner/plan.js";
+import type { Pipeline, Step } from "../planner/plan.ts";
 
 /** Lets a sort keep only the rows that the following limit passes. */
 export function topK(pipeline: Pipeline): Pipeline {

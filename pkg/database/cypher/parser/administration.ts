@@ -1,7 +1,7 @@
 /** Neo4j's administration commands that this server does not have. Each is rejected by name. */
 
-import { type CypherError, syntaxError } from "../errors.js";
-import { cypher25, ONE_DATABASE } from "../out-of-scope.js";
+import { type CypherError, syntaxError } from "../errors.ts";
+import { cypher25, ONE_DATABASE } from "../out-of-scope.ts";
 
 const ROLES = "the roles and their privileges are fixed; assign them with GRANT ROLE";
 

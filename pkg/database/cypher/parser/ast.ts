@@ -1,4 +1,4 @@
-import type { Value } from "../../../storage/values/index.js";
+import type { Value } from "../../../storage/values/index.ts";
 
 /** Every AST node records its offset in the query text, for error messages. */
 interface Located {

@@ -1,16 +1,15 @@
-import { CypherError, syntaxError, UnexpectedInput } from "../errors.js";
-import { type Token, tokenize } from "./lexer.js";
+import { CypherError, syntaxError, UnexpectedInput } from "../errors.ts";
+import { type Token, tokenize } from "./lexer.ts";
 
 /** The token stream of a query and the parser's position in it. */
 export class Cursor {
+  readonly source: string;
   readonly #tokens: readonly Token[];
   #position = 0;
   readonly #failed = new Set<string>();
 
-  constructor(
-    readonly source: string,
-    tokensMax?: number,
-  ) {
+  constructor(source: string, tokensMax?: number) {
+    this.source = source;
     this.#tokens = tokenize(source, tokensMax);
   }
 

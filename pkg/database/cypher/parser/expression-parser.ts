@@ -1,7 +1,7 @@
-import { float, integer, type Value } from "../../../storage/values/index.js";
-import { syntaxError } from "../errors.js";
-import { CYPHER_LIMITS } from "../limits.js";
-import { cypher25 } from "../out-of-scope.js";
+import { float, integer, type Value } from "../../../storage/values/index.ts";
+import { syntaxError } from "../errors.ts";
+import { CYPHER_LIMITS } from "../limits.ts";
+import { cypher25 } from "../out-of-scope.ts";
 import type {
   BinaryOperator,
   CallExpression,
@@ -13,8 +13,8 @@ import type {
   ProjectionEntry,
   Query,
   TypeName,
-} from "./ast.js";
-import { PatternParser } from "./pattern-parser.js";
+} from "./ast.ts";
+import { PatternParser } from "./pattern-parser.ts";
 
 const COMPARISONS: ReadonlySet<string> = new Set(["=", "<>", "<", ">", "<=", ">="]);
 /** Keywords that are infix or postfix operators. */

@@ -1,5 +1,5 @@
-import { StringBuilder } from "../../../base/string-builder.js";
-import { runtimeError, syntaxError } from "../errors.js";
+import { StringBuilder } from "../../../base/string-builder.ts";
+import { runtimeError, syntaxError } from "../errors.ts";
 
 export type TokenKind =
   | "word" // identifier or keyword

@@ -1,9 +1,9 @@
-import { passwordOffset } from "../../../base/redact-passwords.js";
-import { CypherError, syntaxError, UnexpectedInput } from "../errors.js";
-import { cypher25 } from "../out-of-scope.js";
-import { refuseAdministration, unsupportedAdministration } from "./administration.js";
-import type { CommandArguments, SchemaCommand, Statement } from "./ast.js";
-import { UserParser } from "./user-parser.js";
+import { passwordOffset } from "../../../base/redact-passwords.ts";
+import { CypherError, syntaxError, UnexpectedInput } from "../errors.ts";
+import { cypher25 } from "../out-of-scope.ts";
+import { refuseAdministration, unsupportedAdministration } from "./administration.ts";
+import type { CommandArguments, SchemaCommand, Statement } from "./ast.ts";
+import { UserParser } from "./user-parser.ts";
 
 /**
  * Parses one statement, with an optional trailing semicolon.

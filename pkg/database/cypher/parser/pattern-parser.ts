@@ -1,5 +1,5 @@
-import { syntaxError } from "../errors.js";
-import { cypher25 } from "../out-of-scope.js";
+import { syntaxError } from "../errors.ts";
+import { cypher25 } from "../out-of-scope.ts";
 import type {
   DynamicLabels,
   EdgePattern,
@@ -10,8 +10,8 @@ import type {
   NodePattern,
   PathPattern,
   PathSelector,
-} from "./ast.js";
-import { Cursor } from "./cursor.js";
+} from "./ast.ts";
+import { Cursor } from "./cursor.ts";
 
 type EdgeDetail = Omit<EdgePattern, "direction" | "at">;
 type Parenthesized = Omit<GroupPattern, "range"> & { readonly range: LengthRange | undefined };

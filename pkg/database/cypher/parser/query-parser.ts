@@ -1,11 +1,11 @@
-import { syntaxError } from "../errors.js";
-import { suggest } from "../nearest.js";
-import { cypher25 } from "../out-of-scope.js";
+import { syntaxError } from "../errors.ts";
+import { suggest } from "../nearest.ts";
+import { cypher25 } from "../out-of-scope.ts";
 import {
   refuseAdministration,
   refusePrivileges,
   unsupportedAdministration,
-} from "./administration.js";
+} from "./administration.ts";
 import type {
   Clause,
   DynamicLabels,
@@ -24,9 +24,9 @@ import type {
   Statement,
   SubqueryClause,
   TransactionsOption,
-} from "./ast.js";
-import { ExpressionParser } from "./expression-parser.js";
-import { SHOW_MODIFIERS, SHOW_TARGETS, showFilters } from "./show-targets.js";
+} from "./ast.ts";
+import { ExpressionParser } from "./expression-parser.ts";
+import { SHOW_MODIFIERS, SHOW_TARGETS, showFilters } from "./show-targets.ts";
 
 const CLAUSES = [
   "MATCH",

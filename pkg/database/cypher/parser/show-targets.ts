@@ -1,5 +1,5 @@
-import { syntaxError } from "../errors.js";
-import type { ShowFilter, ShowTarget } from "./ast.js";
+import { syntaxError } from "../errors.ts";
+import type { ShowFilter, ShowTarget } from "./ast.ts";
 
 export const SHOW_TARGETS: Readonly<Record<string, ShowTarget>> = {
   INDEX: "INDEXES",

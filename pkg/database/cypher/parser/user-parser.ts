@@ -1,8 +1,8 @@
-import { syntaxError } from "../errors.js";
-import { ONE_DATABASE } from "../out-of-scope.js";
-import { unsupportedAdministration } from "./administration.js";
-import type { UserArgument, UserCommand } from "./ast.js";
-import { QueryParser } from "./query-parser.js";
+import { syntaxError } from "../errors.ts";
+import { ONE_DATABASE } from "../out-of-scope.ts";
+import { unsupportedAdministration } from "./administration.ts";
+import type { UserArgument, UserCommand } from "./ast.ts";
+import { QueryParser } from "./query-parser.ts";
 
 type Settings = {
   -readonly [Name in "password" | "changeRequired" | "suspended"]?: Extract<

@@ -1,5 +1,5 @@
-import type { EntityKind, SearchIndex } from "../../../storage/keyed-graph.js";
-import { COST, type CostModel, listLength } from "./cost-model.js";
+import type { EntityKind, SearchIndex } from "../../../storage/keyed-graph.ts";
+import { COST, type CostModel, listLength } from "./cost-model.ts";
 import type {
   Connection,
   DynamicLabels,
@@ -9,7 +9,7 @@ import type {
   SuppliedOrder,
   UsableSeek,
   Variable,
-} from "./plan.js";
+} from "./plan.ts";
 
 /** A way to extend a partial plan. Cost and rows are per input row. */
 export interface Move {

@@ -1,7 +1,7 @@
-import type { LabelSets } from "./cost-model.js";
-import type { Assignment, Expr, Pattern, Pipeline, Step, Variable } from "./plan.js";
-import { requiredLabels } from "./seeks.js";
-import { contains } from "./traversal.js";
+import type { LabelSets } from "./cost-model.ts";
+import type { Assignment, Expr, Pattern, Pipeline, Step, Variable } from "./plan.ts";
+import { requiredLabels } from "./seeks.ts";
+import { contains } from "./traversal.ts";
 
 /**
  * The labels that a node had in the clause that bound it, followed through projections, `collect`,

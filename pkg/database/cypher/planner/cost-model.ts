@@ -1,8 +1,8 @@
-import type { EntityKind, SearchIndex, Statistics } from "../../../storage/keyed-graph.js";
-import { isList } from "../../../storage/values/index.js";
-import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.js";
-import type { PlanningRule } from "./rules.js";
-import { isEntity } from "./seeks.js";
+import type { EntityKind, SearchIndex, Statistics } from "../../../storage/keyed-graph.ts";
+import { isList } from "../../../storage/values/index.ts";
+import type { Count, Expr, Pipeline, Relationship, Step } from "./plan.ts";
+import type { PlanningRule } from "./rules.ts";
+import { isEntity } from "./seeks.ts";
 
 /** The relative cost of each kind of work. Testing a predicate on a cached row costs 1. */
 export const COST = {

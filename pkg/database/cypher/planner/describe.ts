@@ -4,7 +4,7 @@ import {
   scalarToString,
   storedText,
   type Value,
-} from "../../../storage/values/index.js";
+} from "../../../storage/values/index.ts";
 import {
   type Adjacency,
   type Connection,
@@ -14,7 +14,7 @@ import {
   type Relationship,
   type Repetition,
   type Variable,
-} from "./plan.js";
+} from "./plan.ts";
 
 const VALUE_TEXT_MAX = 40;
 

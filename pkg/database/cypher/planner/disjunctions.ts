@@ -1,9 +1,9 @@
-import { isInfallibleTest } from "../optimizer/infallible.js";
-import { BOOLEAN } from "../types.js";
-import { withoutLeaves } from "./pattern-core.js";
-import type { Expr, Pattern } from "./plan.js";
-import { isSargable } from "./seeks.js";
-import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";
+import { isInfallibleTest } from "../optimizer/infallible.ts";
+import { BOOLEAN } from "../types.ts";
+import { withoutLeaves } from "./pattern-core.ts";
+import type { Expr, Pattern } from "./plan.ts";
+import { isSargable } from "./seeks.ts";
+import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.ts";
 
 /** Each disjunct is planned separately, and tests all earlier ones. */
 const DISJUNCTS_MAX = 64;

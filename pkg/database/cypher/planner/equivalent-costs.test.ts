@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
 import {
   measure,
   type Parameters,
   sampleGraph,
   withoutRules,
-} from "../../../../test/support/cypher/work.js";
-import { scaled } from "../../../../test/support/lane-sampling.js";
-import { numericId } from "../../../storage/values/index.js";
-import { CypherEngine, type RuleName } from "../index.js";
+} from "../../../../test/support/cypher/work.ts";
+import { scaled } from "../../../../test/support/lane-sampling.ts";
+import { numericId } from "../../../storage/values/index.ts";
+import { CypherEngine, type RuleName } from "../index.ts";
 
 const SIZE = scaled(2_000, 20_000);
 const session = sampleGraph(SIZE);

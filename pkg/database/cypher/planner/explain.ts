@@ -1,7 +1,7 @@
-import type { SearchIndex } from "../../../storage/keyed-graph.js";
-import { describe, describeConnection, describeLabels, nameOf, operand } from "./describe.js";
-import type { AggregateCall, Assignment, Pipeline, Step, Update, Variable } from "./plan.js";
-import { transform, variablesIn } from "./traversal.js";
+import type { SearchIndex } from "../../../storage/keyed-graph.ts";
+import { describe, describeConnection, describeLabels, nameOf, operand } from "./describe.ts";
+import type { AggregateCall, Assignment, Pipeline, Step, Update, Variable } from "./plan.ts";
+import { transform, variablesIn } from "./traversal.ts";
 
 /** One operator of a plan as EXPLAIN and PROFILE show it, under Neo4j's name for it. */
 export interface PlanStep {

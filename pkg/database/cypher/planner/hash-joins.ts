@@ -1,10 +1,10 @@
-import { COST } from "./cost-model.js";
-import { canFail, hasFallibleSearch, recheck, withLenientTests } from "./lenient-steps.js";
-import { openNodes } from "./moves.js";
-import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.js";
-import { withoutLeaves } from "./pattern-core.js";
-import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.js";
-import { isVolatile, slotsIn } from "./traversal.js";
+import { COST } from "./cost-model.ts";
+import { canFail, hasFallibleSearch, recheck, withLenientTests } from "./lenient-steps.ts";
+import { openNodes } from "./moves.ts";
+import { boundBy, type PartialPlan, type PlanningContext } from "./partial-plan.ts";
+import { withoutLeaves } from "./pattern-core.ts";
+import type { Connection, Expr, Pattern, Pipeline, Step } from "./plan.ts";
+import { isVolatile, slotsIn } from "./traversal.ts";
 
 /** A larger table could exceed the memory of a statement, which a scan or an automatic index cannot. */
 const KEPT_ROWS_MAX = 200_000;

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { measure } from "../../../../test/support/cypher/work.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { measure } from "../../../../test/support/cypher/work.ts";
+import { CypherEngine } from "../index.ts";
 
 describe.each([false, true])("a join (with an index: %s)", (isIndexed) => {
   const session = new Session(new CypherEngine());

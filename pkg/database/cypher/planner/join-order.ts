@@ -1,12 +1,12 @@
-import { syntaxError } from "../errors.js";
-import { bySortKeys, isInOrder, type Move, type WantedOrder } from "./access-paths.js";
-import { COST } from "./cost-model.js";
-import { type Split, splits } from "./disjunctions.js";
-import { hashJoins } from "./hash-joins.js";
-import { expansions, openNodes, scans, seeks } from "./moves.js";
-import { PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.js";
-import type { Pattern, Pipeline, Step } from "./plan.js";
-import { isSargable } from "./seeks.js";
+import { syntaxError } from "../errors.ts";
+import { bySortKeys, isInOrder, type Move, type WantedOrder } from "./access-paths.ts";
+import { COST } from "./cost-model.ts";
+import { type Split, splits } from "./disjunctions.ts";
+import { hashJoins } from "./hash-joins.ts";
+import { expansions, openNodes, scans, seeks } from "./moves.ts";
+import { PartialPlan, type PlanningContext, QueryGraph } from "./partial-plan.ts";
+import type { Pattern, Pipeline, Step } from "./plan.ts";
+import { isSargable } from "./seeks.ts";
 
 /** First moves whose plans are completed and compared. */
 const STARTS_MAX = 6;

@@ -1,5 +1,5 @@
-import { Float, type Value } from "../../../storage/values/index.js";
-import type { LengthLimit } from "./plan.js";
+import { Float, type Value } from "../../../storage/values/index.ts";
+import type { LengthLimit } from "./plan.ts";
 
 /** The repetitions that a limit allows; negative if no length satisfies it. */
 export function repetitionsWithin({ isStrict, others, factor }: LengthLimit, given: Value): number {

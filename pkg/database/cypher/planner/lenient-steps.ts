@@ -1,9 +1,9 @@
 /** Defers the errors of a join's build side, which holds rows that no input row matches. */
 
-import { isInfallibleTest } from "../optimizer/infallible.js";
-import { BOOLEAN } from "../types.js";
-import type { Connection, Expr, Step } from "./plan.js";
-import { contains } from "./traversal.js";
+import { isInfallibleTest } from "../optimizer/infallible.ts";
+import { BOOLEAN } from "../types.ts";
+import type { Connection, Expr, Step } from "./plan.ts";
+import { contains } from "./traversal.ts";
 
 export const canFail = (predicate: Expr): boolean =>
   predicate.kind !== "lenient" && !isInfallibleTest(predicate);

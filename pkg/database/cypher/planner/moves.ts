@@ -5,9 +5,9 @@ import {
   seekMoves,
   type Target,
   type WantedOrder,
-} from "./access-paths.js";
-import { COST, type CostModel, type LabelSets } from "./cost-model.js";
-import { boundBy, type PartialPlan } from "./partial-plan.js";
+} from "./access-paths.ts";
+import { COST, type CostModel, type LabelSets } from "./cost-model.ts";
+import { boundBy, type PartialPlan } from "./partial-plan.ts";
 import type {
   Connection,
   Expr,
@@ -17,9 +17,9 @@ import type {
   Traversal,
   UsableSeek,
   Variable,
-} from "./plan.js";
-import { seekAlternatives } from "./seeks.js";
-import { isVolatile } from "./traversal.js";
+} from "./plan.ts";
+import { seekAlternatives } from "./seeks.ts";
+import { isVolatile } from "./traversal.ts";
 
 /** The rows that one start node is assumed to yield in a quantified path pattern or a selection. */
 const REPEATED_ROWS = 100;

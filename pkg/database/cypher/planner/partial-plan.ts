@@ -1,9 +1,9 @@
-import type { Move, Target, WantedOrder } from "./access-paths.js";
-import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.js";
-import type { Assignment, Connection, Expr, Pattern, Seek, Step, Variable } from "./plan.js";
-import { sampledSelectivity } from "./sampled-selectivity.js";
-import { requiredLabels, type Sargable, seeksOf } from "./seeks.js";
-import { isVolatile, slotsIn, variablesIn } from "./traversal.js";
+import type { Move, Target, WantedOrder } from "./access-paths.ts";
+import { COST, type CostModel, type LabelSets, selectivity } from "./cost-model.ts";
+import type { Assignment, Connection, Expr, Pattern, Seek, Step, Variable } from "./plan.ts";
+import { sampledSelectivity } from "./sampled-selectivity.ts";
+import { requiredLabels, type Sargable, seeksOf } from "./seeks.ts";
+import { isVolatile, slotsIn, variablesIn } from "./traversal.ts";
 
 /** What all partial plans of one pattern share. */
 export interface PlanningContext {

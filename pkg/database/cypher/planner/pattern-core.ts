@@ -1,6 +1,6 @@
-import type { Expr, Pattern, Relationship, Variable } from "./plan.js";
-import { isSargable } from "./seeks.js";
-import { variablesIn } from "./traversal.js";
+import type { Expr, Pattern, Relationship, Variable } from "./plan.ts";
+import { isSargable } from "./seeks.ts";
+import { variablesIn } from "./traversal.ts";
 
 /**
  * Leaves out the outer relationships at which no plan would start, so that they are expanded after a

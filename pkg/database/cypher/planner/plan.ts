@@ -1,6 +1,6 @@
-import type { EntityKind, SearchIndex } from "../../../storage/keyed-graph.js";
-import type { Value } from "../../../storage/values/index.js";
-import type { WriteRole } from "../graph/write-roles.js";
+import type { EntityKind, SearchIndex } from "../../../storage/keyed-graph.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import type { WriteRole } from "../graph/write-roles.ts";
 import type {
   BinaryOperator,
   ComparisonOperator,
@@ -8,8 +8,8 @@ import type {
   ShowFilter,
   ShowTarget,
   TypeName,
-} from "../parser/ast.js";
-import type { StaticType } from "../types.js";
+} from "../parser/ast.ts";
+import type { StaticType } from "../types.ts";
 
 // ---- expressions ----
 

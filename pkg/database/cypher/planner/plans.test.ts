@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { renderPlan } from "../../../../test/support/cypher/plan-text.js";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { CypherEngine, type PlanStep, RULE_NAMES } from "../index.js";
+import { renderPlan } from "../../../../test/support/cypher/plan-text.ts";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { CypherEngine, type PlanStep, RULE_NAMES } from "../index.ts";
 
 const session = new Session(new CypherEngine());
 for (const label of ["Person", "Tag", "Forum"]) session.graph.addIndex(label, "id");

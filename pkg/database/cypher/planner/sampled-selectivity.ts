@@ -1,8 +1,8 @@
-import { isList, sampleKey, type Value } from "../../../storage/values/index.js";
-import { listLength, selectivity } from "./cost-model.js";
-import type { Expr, Seek } from "./plan.js";
-import { seeksOf } from "./seeks.js";
-import { conjuncts, disjuncts } from "./traversal.js";
+import { isList, sampleKey, type Value } from "../../../storage/values/index.ts";
+import { listLength, selectivity } from "./cost-model.ts";
+import type { Expr, Seek } from "./plan.ts";
+import { seeksOf } from "./seeks.ts";
+import { conjuncts, disjuncts } from "./traversal.ts";
 
 /** The sampled keys of the property that a seek tests. */
 export type SampleOf = (seek: Seek) => readonly string[];

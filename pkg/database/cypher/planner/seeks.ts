@@ -1,8 +1,8 @@
-import type { EntityKind } from "../../../storage/keyed-graph.js";
-import { groupingKey } from "../../../storage/values/index.js";
-import { NULL } from "../types.js";
-import type { Expr, Seek, Variable } from "./plan.js";
-import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.js";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
+import { groupingKey } from "../../../storage/values/index.ts";
+import { NULL } from "../types.ts";
+import type { Expr, Seek, Variable } from "./plan.ts";
+import { conjuncts, disjuncts, isVolatile, variablesIn } from "./traversal.ts";
 
 /** The ways in which one predicate can narrow down a variable. */
 export interface Sargable {

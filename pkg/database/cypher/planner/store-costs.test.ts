@@ -1,11 +1,11 @@
 /** Compares equivalent statements by their work and by what they read from SQLite, with a warm cache. */
 
 import { expect, it, vi } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
-import { TestGraph } from "../../../../test/support/cypher/test-graph.js";
-import { type Measured, measure, SERVER_CACHE } from "../../../../test/support/cypher/work.js";
-import { APOC_PROCEDURES } from "../apoc/procedures.js";
-import { CypherEngine } from "../index.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
+import { TestGraph } from "../../../../test/support/cypher/test-graph.ts";
+import { type Measured, measure, SERVER_CACHE } from "../../../../test/support/cypher/work.ts";
+import { APOC_PROCEDURES } from "../apoc/procedures.ts";
+import { CypherEngine } from "../index.ts";
 
 const URL = "/a/path/that/all/of/these/pages/share/with/each/other/";
 const PARAMETERS = { c: 100, day: 0, id: 1_500, url: URL, last: `${URL}100100` };

@@ -1,4 +1,4 @@
-import type { Expr, Pipeline, Variable } from "./plan.js";
+import type { Expr, Pipeline, Variable } from "./plan.ts";
 
 type Node = { readonly kind?: unknown };
 

@@ -1,4 +1,4 @@
-import type { RegexNode } from "./syntax.js";
+import type { RegexNode } from "./syntax.ts";
 
 function childrenOf(node: RegexNode): readonly RegexNode[] {
   if ("items" in node) return node.items;

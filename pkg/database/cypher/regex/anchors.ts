@@ -1,5 +1,5 @@
-import { shorthandSet } from "./properties.js";
-import { ANY_CHARACTER, type CharacterSet, complement } from "./syntax.js";
+import { shorthandSet } from "./properties.ts";
+import { ANY_CHARACTER, type CharacterSet, complement } from "./syntax.ts";
 
 type Flags = ReadonlySet<string>;
 

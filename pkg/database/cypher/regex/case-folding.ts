@@ -1,4 +1,4 @@
-import { type CharacterSet, codePointSet, type Folding } from "./syntax.js";
+import { type CharacterSet, codePointSet, type Folding } from "./syntax.ts";
 
 /** No later plane has letters with case. */
 const CASED_END = 0x20000;

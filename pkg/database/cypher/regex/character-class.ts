@@ -1,7 +1,7 @@
-import { literalSet, rangeSet } from "./case-folding.js";
-import { readEscape } from "./escapes.js";
-import type { Scanner } from "./scanner.js";
-import { type CharacterSet, complement, invalid, unsupported } from "./syntax.js";
+import { literalSet, rangeSet } from "./case-folding.ts";
+import { readEscape } from "./escapes.ts";
+import type { Scanner } from "./scanner.ts";
+import { type CharacterSet, complement, invalid, unsupported } from "./syntax.ts";
 
 const VERTICAL_TAB = 0x0b;
 

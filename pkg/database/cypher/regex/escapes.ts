@@ -1,6 +1,6 @@
-import { propertySet, shorthandSet } from "./properties.js";
-import type { Scanner } from "./scanner.js";
-import { type CharacterSet, complement, invalid, unsupported } from "./syntax.js";
+import { propertySet, shorthandSet } from "./properties.ts";
+import type { Scanner } from "./scanner.ts";
+import { type CharacterSet, complement, invalid, unsupported } from "./syntax.ts";
 
 const CONTROLS: Readonly<Record<string, number>> = { a: 7, e: 27, f: 12, n: 10, r: 13, t: 9 };
 const HEX = /[0-9A-Fa-f]/;

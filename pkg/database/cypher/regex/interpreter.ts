@@ -1,6 +1,6 @@
-import { isDeterministic } from "./analysis.js";
-import { fold } from "./case-folding.js";
-import type { Folding, Lookaround, RegexNode, Repeat } from "./syntax.js";
+import { isDeterministic } from "./analysis.ts";
+import { fold } from "./case-folding.ts";
+import type { Folding, Lookaround, RegexNode, Repeat } from "./syntax.ts";
 
 /** Matches the rest of the pattern from an offset in UTF-16 code units. */
 type Continuation = (at: number) => boolean;

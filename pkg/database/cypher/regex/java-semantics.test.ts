@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { toMatches } from "../executor/expressions/regular-expression.js";
+import { toMatches } from "../executor/expressions/regular-expression.ts";
 
 const r = String.raw;
 

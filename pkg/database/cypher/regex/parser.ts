@@ -1,10 +1,10 @@
-import { contains, isDeterministic } from "./analysis.js";
-import { dotSet, lastLineEnd, lineEnd, lineStart, wordBoundary } from "./anchors.js";
-import { literalSet } from "./case-folding.js";
-import { readClass } from "./character-class.js";
-import { readEscape } from "./escapes.js";
-import { Scanner } from "./scanner.js";
-import { invalid, type ParsedPattern, type RegexNode, type Repeat, unsupported } from "./syntax.js";
+import { contains, isDeterministic } from "./analysis.ts";
+import { dotSet, lastLineEnd, lineEnd, lineStart, wordBoundary } from "./anchors.ts";
+import { literalSet } from "./case-folding.ts";
+import { readClass } from "./character-class.ts";
+import { readEscape } from "./escapes.ts";
+import { Scanner } from "./scanner.ts";
+import { invalid, type ParsedPattern, type RegexNode, type Repeat, unsupported } from "./syntax.ts";
 
 type Bounds = Pick<Repeat, "min" | "max">;
 

@@ -1,4 +1,4 @@
-import { ANY_CHARACTER, type CharacterSet, complement, invalid, unsupported } from "./syntax.js";
+import { ANY_CHARACTER, type CharacterSet, complement, invalid, unsupported } from "./syntax.ts";
 
 type Sets = ReadonlyMap<string, CharacterSet>;
 

@@ -1,4 +1,4 @@
-import { codePointSet, type Folding, invalid } from "./syntax.js";
+import { codePointSet, type Folding, invalid } from "./syntax.ts";
 
 const QUOTATION_OR_ESCAPE = /\\Q(.*?)(?:\\E|$)|\\./gs;
 const WHITESPACE = " \t\n\v\f\r";

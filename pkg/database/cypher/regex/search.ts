@@ -1,7 +1,7 @@
-import { contains, isNullable } from "./analysis.js";
-import { interpretAt } from "./interpreter.js";
-import type { ParsedPattern } from "./syntax.js";
-import { translateSearch } from "./translate.js";
+import { contains, isNullable } from "./analysis.ts";
+import { interpretAt } from "./interpreter.ts";
+import type { ParsedPattern } from "./syntax.ts";
+import { translateSearch } from "./translate.ts";
 
 export interface Match {
   readonly start: number;

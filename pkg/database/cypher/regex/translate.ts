@@ -1,5 +1,5 @@
-import { contains, isNullable } from "./analysis.js";
-import type { RegexNode } from "./syntax.js";
+import { contains, isNullable } from "./analysis.ts";
+import type { RegexNode } from "./syntax.ts";
 
 const LINEBREAK = String.raw`(?:\r\n|[\n-\r\x85\u2028\u2029])`;
 

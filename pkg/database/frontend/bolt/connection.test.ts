@@ -6,9 +6,9 @@ import {
   openConnection,
   type Step,
   settle,
-} from "../../../../test/support/bolt/bare-connection.js";
-import type { BoltLimits } from "./limits.js";
-import { negotiateVersion } from "./versions.js";
+} from "../../../../test/support/bolt/bare-connection.ts";
+import type { BoltLimits } from "./limits.ts";
+import { negotiateVersion } from "./versions.ts";
 
 async function connectAuthenticated(limits: Partial<BoltLimits> = {}) {
   const peer = openConnection(limits);

@@ -1,27 +1,27 @@
 import type { Duplex } from "node:stream";
-import { isError } from "../../../base/built-ins.js";
-import { BoundedQueue, InvariantViolation } from "../../../base/index.js";
-import type { RuntimeDeps } from "../../../runtime/index.js";
+import { isError } from "../../../base/built-ins.ts";
+import { BoundedQueue, InvariantViolation } from "../../../base/index.ts";
+import type { RuntimeDeps } from "../../../runtime/index.ts";
 import {
   isLargeRequest,
   type ReplicationError,
   type RequestMemory,
   reserveHeap,
-} from "../../service/index.js";
-import { toFailure } from "../../session/index.js";
-import { Dechunker, TOO_LARGE } from "./dechunker.js";
-import { BoltError, invalidRequest } from "./failures.js";
-import { admitMessage, MessageMemory } from "./message-memory.js";
-import { messageSize } from "./message-size.js";
-import { BoltProtocol, type BoltProtocolDeps } from "./protocol.js";
-import { isReset, readRequest } from "./requests.js";
+} from "../../service/index.ts";
+import { toFailure } from "../../session/index.ts";
+import { Dechunker, TOO_LARGE } from "./dechunker.ts";
+import { BoltError, invalidRequest } from "./failures.ts";
+import { admitMessage, MessageMemory } from "./message-memory.ts";
+import { messageSize } from "./message-size.ts";
+import { BoltProtocol, type BoltProtocolDeps } from "./protocol.ts";
+import { isReset, readRequest } from "./requests.ts";
 import {
   type BoltVersion,
   HANDSHAKE_BYTES,
   MAGIC,
   negotiateVersion,
   readManifestChoice,
-} from "./versions.js";
+} from "./versions.ts";
 
 export interface ConnectionDeps extends RuntimeDeps, Omit<BoltProtocolDeps, "flush" | "onRevoked"> {
   readonly memory?: RequestMemory | undefined;

@@ -1,4 +1,4 @@
-import { ByteCollector } from "../../../base/byte-collector.js";
+import { ByteCollector } from "../../../base/byte-collector.ts";
 
 /** Stands in for a message that exceeded the size limit and was dropped. */
 export const TOO_LARGE = Symbol("too large");

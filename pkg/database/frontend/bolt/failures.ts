@@ -1,6 +1,6 @@
-import type { Value, ValueMap } from "../../../storage/values/index.js";
-import type { Failure } from "../../session/index.js";
-import { type BoltVersion, isAtLeast } from "./versions.js";
+import type { Value, ValueMap } from "../../../storage/values/index.ts";
+import type { Failure } from "../../session/index.ts";
+import { type BoltVersion, isAtLeast } from "./versions.ts";
 
 /** GQL status and description by status code prefix. Longer prefixes come first. */
 const GQL_STATUS: readonly (readonly [code: string, status: string, description: string])[] = [
@@ -51,12 +51,11 @@ const GQL_STATUS: readonly (readonly [code: string, status: string, description:
 
 /** A protocol-level error with a Neo4j status code. */
 export class BoltError extends Error {
+  readonly code: string;
   override readonly name = "BoltError";
-  constructor(
-    readonly code: string,
-    message: string,
-  ) {
+  constructor(code: string, message: string) {
     super(message);
+    this.code = code;
   }
 }
 

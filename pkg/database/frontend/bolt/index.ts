@@ -12,9 +12,9 @@
  * - A commit with an unknown outcome is reported as retryable only if it has a request id.
  */
 
-export { KEEP_ALIVES_PER_TIMEOUT } from "./protocol.js";
-export { QuerySessions } from "./query-sessions.js";
-export { BoltServer, type BoltServerDeps } from "./server.js";
+export { KEEP_ALIVES_PER_TIMEOUT } from "./protocol.ts";
+export { QuerySessions } from "./query-sessions.ts";
+export { BoltServer, type BoltServerDeps } from "./server.ts";
 export type {
   QueryResult,
   QueryRunner,
@@ -24,4 +24,4 @@ export type {
   RowBatch,
   SessionClient,
   TransactionOptions,
-} from "./session.js";
+} from "./session.ts";

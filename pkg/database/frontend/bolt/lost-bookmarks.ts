@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
-import type { Logger } from "../../../runtime/index.js";
-import { parseBookmark, type ReplicationError } from "../../service/index.js";
-import type { Queries } from "../../session/index.js";
-import { BoltError } from "./failures.js";
-import type { SessionClient } from "./session.js";
+import type { Logger } from "../../../runtime/index.ts";
+import { parseBookmark, type ReplicationError } from "../../service/index.ts";
+import type { Queries } from "../../session/index.ts";
+import { BoltError } from "./failures.ts";
+import type { SessionClient } from "./session.ts";
 
 /** Beyond this, the oldest refusal is forgotten, and its client would be refused once more. */
 const REMEMBERED_MAX = 10_000;

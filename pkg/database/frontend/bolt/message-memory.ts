@@ -3,8 +3,8 @@ import {
   isLargeRequest,
   type RequestMemory,
   Reservation,
-} from "../../service/index.js";
-import { messageSize } from "./message-size.js";
+} from "../../service/index.ts";
+import { messageSize } from "./message-size.ts";
 
 /** The memory of one connection's large messages, on a node with a memory budget. */
 export class MessageMemory {

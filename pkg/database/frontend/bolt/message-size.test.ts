@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { messageSize } from "./message-size.js";
+import { messageSize } from "./message-size.ts";
 
 it("counts values, and skips the content of strings, bytes and numbers", () => {
   const lists = "90".repeat(8);

@@ -1,4 +1,4 @@
-import type { RequestSize } from "../../service/index.js";
+import type { RequestSize } from "../../service/index.ts";
 
 /** The bytes that follow the markers 0xC0 to 0xCB: null, float, booleans and integers. */
 const SCALAR_BYTES = [0, 8, 0, 0, 0, 0, 0, 0, 1, 2, 4, 8];

@@ -1,6 +1,6 @@
-import { isList, type Value, type ValueMap } from "../../../storage/values/index.js";
-import type { Notification } from "../../session/index.js";
-import { diagnosticRecord } from "./failures.js";
+import { isList, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import type { Notification } from "../../session/index.ts";
+import { diagnosticRecord } from "./failures.ts";
 
 /** Selects the notifications a client receives. Set in HELLO; a transaction may override it. */
 export interface NotificationFilter {

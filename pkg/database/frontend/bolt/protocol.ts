@@ -1,16 +1,16 @@
-import type { Clock } from "../../../runtime/index.js";
-import { MessageWriter, type Value, type ValueMap } from "../../../storage/values/index.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { MessageWriter, type Value, type ValueMap } from "../../../storage/values/index.ts";
 import {
   type Authenticator,
   type Credentials,
   type Peer,
   type Principal,
   ReplicationError,
-} from "../../service/index.js";
-import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../session/index.js";
-import { BoltError, failureFields, invalidRequest } from "./failures.js";
-import type { BoltLimits } from "./limits.js";
-import { ALL_NOTIFICATIONS, notificationFilter } from "./notifications.js";
+} from "../../service/index.ts";
+import { type DatabaseName, type Failure, NEO4J_VERSION } from "../../session/index.ts";
+import { BoltError, failureFields, invalidRequest } from "./failures.ts";
+import type { BoltLimits } from "./limits.ts";
+import { ALL_NOTIFICATIONS, notificationFilter } from "./notifications.ts";
 import {
   type BoltRequest,
   checkRunInTransaction,
@@ -20,7 +20,7 @@ import {
   stringField,
   targetDatabase,
   transactionOptions,
-} from "./requests.js";
+} from "./requests.ts";
 import type {
   QueryResult,
   QueryRunner,
@@ -28,9 +28,9 @@ import type {
   QuerySummary,
   RowBatch,
   TransactionOptions,
-} from "./session.js";
-import { summaryFields } from "./summary.js";
-import { type BoltVersion, formatOf, isAtLeast } from "./versions.js";
+} from "./session.ts";
+import { summaryFields } from "./summary.ts";
+import { type BoltVersion, formatOf, isAtLeast } from "./versions.ts";
 
 const SUCCESS = 0x70;
 const IGNORED = 0x7e;

@@ -1,12 +1,12 @@
 import { type AddressInfo, connect, createServer, type Socket } from "node:net";
 import neo4j, { type Driver } from "neo4j-driver";
 import { afterEach, describe, expect, it } from "vitest";
-import { openQueryFixture } from "../../../../test/support/query-fixture.js";
-import { toBookmark } from "../../../replication/bookmark.js";
-import { silentLogger } from "../../../runtime/index.js";
-import { systemClock, systemTimers } from "../../../runtime/node/index.js";
-import { Authenticator, parseTokens } from "../../service/index.js";
-import { BoltServer, type QueryRunner, QuerySessions } from "./index.js";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
+import { toBookmark } from "../../../replication/bookmark.ts";
+import { silentLogger } from "../../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/index.ts";
+import { Authenticator, parseTokens } from "../../service/index.ts";
+import { BoltServer, type QueryRunner, QuerySessions } from "./index.ts";
 
 const opened: (() => Promise<unknown>)[] = [];
 afterEach(async () => {

@@ -1,13 +1,13 @@
-import type { Awaitable } from "../../../base/index.js";
-import { type Logger, silentLogger } from "../../../runtime/index.js";
-import { float, toStoredMap, type Value, type ValueMap } from "../../../storage/values/index.js";
+import type { Awaitable } from "../../../base/index.ts";
+import { type Logger, silentLogger } from "../../../runtime/index.ts";
+import { float, toStoredMap, type Value, type ValueMap } from "../../../storage/values/index.ts";
 import {
   latestBookmark,
   mayWrite,
   ReplicationError,
   SERVICE_LIMITS,
   type Service,
-} from "../../service/index.js";
+} from "../../service/index.ts";
 import {
   type Notice,
   type Queries,
@@ -17,9 +17,9 @@ import {
   type RowFormat,
   type QueryResult as RunningResult,
   type Summary,
-} from "../../session/index.js";
-import { BoltError } from "./failures.js";
-import { LostBookmarks } from "./lost-bookmarks.js";
+} from "../../session/index.ts";
+import { BoltError } from "./failures.ts";
+import { LostBookmarks } from "./lost-bookmarks.ts";
 import type {
   QueryResult,
   QueryRunner,
@@ -28,7 +28,7 @@ import type {
   RoutingTable,
   SessionClient,
   TransactionOptions,
-} from "./session.js";
+} from "./session.ts";
 
 export interface QuerySessionsDeps {
   readonly queries: Queries;

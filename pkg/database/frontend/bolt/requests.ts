@@ -4,10 +4,10 @@ import {
   Unpacker,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { type DatabaseName, databaseNamed } from "../../session/index.js";
-import { BoltError, invalidRequest } from "./failures.js";
-import type { TransactionOptions } from "./session.js";
+} from "../../../storage/values/index.ts";
+import { type DatabaseName, databaseNamed } from "../../session/index.ts";
+import { BoltError, invalidRequest } from "./failures.ts";
+import type { TransactionOptions } from "./session.ts";
 
 /** Structure tags of the Bolt request messages. */
 export const REQUESTS = {

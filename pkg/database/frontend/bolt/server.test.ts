@@ -8,11 +8,11 @@ import neo4j, { type Driver, type Session } from "neo4j-driver";
 import { generate } from "selfsigned";
 import { afterEach, describe, expect, it } from "vitest";
 import { WebSocket } from "ws";
-import { MemoryRunner } from "../../../../test/support/bolt/memory-runner.js";
-import { silentLogger } from "../../../runtime/index.js";
-import { systemClock, systemTimers } from "../../../runtime/node/index.js";
-import { Authenticator, parsePasswordPolicy, ReplicationError } from "../../service/index.js";
-import { BoltServer, type BoltServerDeps } from "./index.js";
+import { MemoryRunner } from "../../../../test/support/bolt/memory-runner.ts";
+import { silentLogger } from "../../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/index.ts";
+import { Authenticator, parsePasswordPolicy, ReplicationError } from "../../service/index.ts";
+import { BoltServer, type BoltServerDeps } from "./index.ts";
 
 const opened: (() => Promise<unknown>)[] = [];
 afterEach(async () => {

@@ -2,20 +2,20 @@ import { createServer as createHttpServer, type Server as HttpServer } from "nod
 import type { Socket } from "node:net";
 import type { Duplex } from "node:stream";
 import { createWebSocketStream, WebSocketServer } from "ws";
-import { OriginGuard, type OriginPolicy } from "../../../admin/http/origin-guard.js";
-import type { ClientTls } from "../../../admin/listeners/client-tls.js";
-import type { Address, Cancel, RuntimeDeps } from "../../../runtime/index.js";
+import { OriginGuard, type OriginPolicy } from "../../../admin/http/origin-guard.ts";
+import type { ClientTls } from "../../../admin/listeners/client-tls.ts";
+import type { Address, Cancel, RuntimeDeps } from "../../../runtime/index.ts";
 import {
   type Authenticator,
   peerOf,
   type ReplicationError,
   type RequestMemory,
-} from "../../service/index.js";
-import { SocketServer } from "../socket/socket-server.js";
-import { BoltConnection } from "./connection.js";
-import { BOLT_LIMITS, type BoltLimits } from "./limits.js";
-import type { QueryRunner } from "./session.js";
-import { MAGIC } from "./versions.js";
+} from "../../service/index.ts";
+import { SocketServer } from "../socket/socket-server.ts";
+import { BoltConnection } from "./connection.ts";
+import { BOLT_LIMITS, type BoltLimits } from "./limits.ts";
+import type { QueryRunner } from "./session.ts";
+import { MAGIC } from "./versions.ts";
 
 export interface BoltServerDeps extends RuntimeDeps, OriginPolicy {
   readonly runner: QueryRunner;

@@ -1,7 +1,7 @@
-import type { Awaitable } from "../../../base/index.js";
-import type { PackStreamFormat, Value, ValueMap } from "../../../storage/values/index.js";
-import type { Principal } from "../../service/index.js";
-import type { DatabaseName, Notice } from "../../session/index.js";
+import type { Awaitable } from "../../../base/index.ts";
+import type { PackStreamFormat, Value, ValueMap } from "../../../storage/values/index.ts";
+import type { Principal } from "../../service/index.ts";
+import type { DatabaseName, Notice } from "../../session/index.ts";
 
 /**
  * The query layer as the Bolt server uses it. Methods reject with a `ReplicationError`, a

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { ALL_NOTIFICATIONS } from "./notifications.js";
-import { summaryFields } from "./summary.js";
+import { ALL_NOTIFICATIONS } from "./notifications.ts";
+import { summaryFields } from "./summary.ts";
 
 const place = { offset: 7, line: 1, column: 8 };
 const notices = [{ kind: "UnknownLabel", subject: "Persn", place }] as const;

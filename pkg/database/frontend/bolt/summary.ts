@@ -1,14 +1,14 @@
-import type { Value, ValueMap } from "../../../storage/values/index.js";
-import { toNotification } from "../../session/index.js";
-import { diagnosticRecord } from "./failures.js";
+import type { Value, ValueMap } from "../../../storage/values/index.ts";
+import { toNotification } from "../../session/index.ts";
+import { diagnosticRecord } from "./failures.ts";
 import {
   filterNotifications,
   type NotificationFilter,
   notificationFields,
   notificationStatus,
-} from "./notifications.js";
-import type { QuerySummary } from "./session.js";
-import { type BoltVersion, isAtLeast } from "./versions.js";
+} from "./notifications.ts";
+import type { QuerySummary } from "./session.ts";
+import { type BoltVersion, isAtLeast } from "./versions.ts";
 
 /** Builds the metadata of the SUCCESS message that ends a result. */
 export function summaryFields(

@@ -1,4 +1,4 @@
-import type { PackStreamFormat } from "../../../storage/values/index.js";
+import type { PackStreamFormat } from "../../../storage/values/index.ts";
 
 export interface BoltVersion {
   readonly major: number;

@@ -5,12 +5,12 @@ import { connect as connectTls, type TLSSocket } from "node:tls";
 import { generate } from "selfsigned";
 import { afterEach, expect, it, vi } from "vitest";
 import { WebSocket } from "ws";
-import { createTestService, type DirectReplicator } from "../../../../test/support/service.js";
-import type { HttpServer } from "../../../admin/http/listener.js";
-import type { Logger } from "../../../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import type { Service } from "../../service/index.js";
-import { createHttpServer, type HttpServerDeps } from "./server.js";
+import { createTestService, type DirectReplicator } from "../../../../test/support/service.ts";
+import type { HttpServer } from "../../../admin/http/listener.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.ts";
+import type { Service } from "../../service/index.ts";
+import { createHttpServer, type HttpServerDeps } from "./server.ts";
 
 let server: HttpServer;
 let replicator: DirectReplicator;

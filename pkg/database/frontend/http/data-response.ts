@@ -1,12 +1,12 @@
 import type { OutgoingHttpHeaders } from "node:http";
 import type { FastifyReply, FastifyRequest } from "fastify";
-import type { AdminContext } from "../../../admin/http/context.js";
-import { sendJsonText } from "../../../admin/http/response.js";
-import { openStream, type ResponseStream } from "../../../admin/http/response-stream.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { JsonFormat } from "../../../storage/values/index.js";
-import type { ReadResult, Receipt } from "../../service/index.js";
-import { serializeResponse } from "./plain-data.js";
+import type { AdminContext } from "../../../admin/http/context.ts";
+import { sendJsonText } from "../../../admin/http/response.ts";
+import { openStream, type ResponseStream } from "../../../admin/http/response-stream.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { JsonFormat } from "../../../storage/values/index.ts";
+import type { ReadResult, Receipt } from "../../service/index.ts";
+import { serializeResponse } from "./plain-data.ts";
 
 export function setBookmark(context: AdminContext, reply: FastifyReply, bookmark: string): void {
   reply.header("nornic-bookmark", bookmark).header("nornic-served-by", context.service.nodeId);

@@ -1,7 +1,7 @@
-import type { AdminContext } from "../../../admin/http/context.js";
-import type { MemberCalls, Service } from "../../service/index.js";
-import type { DumpOptions } from "../../transfer/database.js";
-import type { Registry } from "../../txn/index.js";
+import type { AdminContext } from "../../../admin/http/context.ts";
+import type { MemberCalls, Service } from "../../service/index.ts";
+import type { DumpOptions } from "../../transfer/database.ts";
+import type { Registry } from "../../txn/index.ts";
 
 /** The context of the routes that serve the database. */
 export interface HttpContext extends AdminContext {

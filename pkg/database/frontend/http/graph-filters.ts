@@ -1,8 +1,8 @@
-import { booleanParam, type Query, stringParam } from "../../../admin/http/query-string.js";
-import { invalid } from "../../../admin/invalid-field.js";
-import { findRoundedInteger } from "../../../base/index.js";
-import { storedName } from "../../../storage/values/stored.js";
-import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.js";
+import { booleanParam, type Query, stringParam } from "../../../admin/http/query-string.ts";
+import { invalid } from "../../../admin/invalid-field.ts";
+import { findRoundedInteger } from "../../../base/index.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import type { NodeQuery, PropertyRange, PropertyValue } from "../../service/index.ts";
 
 /** One `where.KEY=VALUE` filter. A property matches the parsed `value`, or its text `or`. */
 export interface Condition {

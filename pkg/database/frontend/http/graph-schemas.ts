@@ -5,9 +5,9 @@ import {
   ref,
   type Schema,
   string,
-} from "../../../admin/http/schemas.js";
-import { DURABILITIES } from "../../../replication/replicator.js";
-import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../service/index.js";
+} from "../../../admin/http/schemas.ts";
+import { DURABILITIES } from "../../../replication/replicator.ts";
+import { DEFINITION_TYPES, INDEX_TYPES, OPERATION_FIELDS } from "../../service/index.ts";
 
 const properties = {
   type: "object",

@@ -12,4 +12,4 @@
  * - Request bodies are bounded, and streams apply backpressure.
  */
 
-export { createHttpServer } from "./server.js";
+export { createHttpServer } from "./server.ts";

@@ -1,9 +1,9 @@
-import { invalid } from "../../../admin/invalid-field.js";
-import type { JsonValue } from "../../../base/index.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { fromJson, type JsonFormat, toJson } from "../../../storage/values/json.js";
-import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.js";
-import { withStoredNames } from "../../../storage/values/stored-names.js";
+import { invalid } from "../../../admin/invalid-field.ts";
+import type { JsonValue } from "../../../base/index.ts";
+import { ValueError } from "../../../storage/values/error.ts";
+import { fromJson, type JsonFormat, toJson } from "../../../storage/values/json.ts";
+import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.ts";
+import { withStoredNames } from "../../../storage/values/stored-names.ts";
 
 export type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,18 +1,18 @@
 import type { FastifyRequest } from "fastify";
-import { idempotencyKey } from "../../../admin/http/headers.js";
-import { principalOf } from "../../../admin/http/principal.js";
+import { idempotencyKey } from "../../../admin/http/headers.ts";
+import { principalOf } from "../../../admin/http/principal.ts";
 import {
   enumParam,
   integerParam,
   type Query,
   stringParam,
-} from "../../../admin/http/query-string.js";
-import { invalid } from "../../../admin/invalid-field.js";
-import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../../replication/replicator.js";
-import type { JsonFormat } from "../../../storage/values/index.js";
-import type { ReadOptions, WriteOptions } from "../../service/index.js";
-import { parseTimeoutMs } from "../../service/timeout.js";
-import type { HttpContext } from "./database-context.js";
+} from "../../../admin/http/query-string.ts";
+import { invalid } from "../../../admin/invalid-field.ts";
+import { DURABILITIES, READ_LEVELS, type ReadLevel } from "../../../replication/replicator.ts";
+import type { JsonFormat } from "../../../storage/values/index.ts";
+import type { ReadOptions, WriteOptions } from "../../service/index.ts";
+import { parseTimeoutMs } from "../../service/timeout.ts";
+import type { HttpContext } from "./database-context.ts";
 
 export function writeOptions(
   context: HttpContext,

@@ -3,21 +3,21 @@ import {
   createListener,
   type HttpServer,
   type ListenerDeps,
-} from "../../../admin/http/listener.js";
-import { addAdminRoutes } from "../../../admin/http/routes/admin.js";
-import { addHealthRoutes } from "../../../admin/http/routes/health.js";
-import type { Service } from "../../service/index.js";
-import { NEO4J_VERSION, type Queries } from "../../session/index.js";
-import type { HttpContext } from "./database-context.js";
-import { SHARED_SCHEMAS } from "./graph-schemas.js";
-import { addNeo4jRoutes } from "./neo4j/routes.js";
-import { TYPED_JSON } from "./neo4j/typed-json.js";
-import { addChangeRoutes } from "./routes/changes.js";
-import { addCypherRoutes } from "./routes/cypher.js";
-import { addExportRoute } from "./routes/export.js";
-import { addGraphRoutes } from "./routes/graph.js";
-import { addTransactionRoutes } from "./routes/transactions.js";
-import { addUserRoutes } from "./routes/users.js";
+} from "../../../admin/http/listener.ts";
+import { addAdminRoutes } from "../../../admin/http/routes/admin.ts";
+import { addHealthRoutes } from "../../../admin/http/routes/health.ts";
+import type { Service } from "../../service/index.ts";
+import { NEO4J_VERSION, type Queries } from "../../session/index.ts";
+import type { HttpContext } from "./database-context.ts";
+import { SHARED_SCHEMAS } from "./graph-schemas.ts";
+import { addNeo4jRoutes } from "./neo4j/routes.ts";
+import { TYPED_JSON } from "./neo4j/typed-json.ts";
+import { addChangeRoutes } from "./routes/changes.ts";
+import { addCypherRoutes } from "./routes/cypher.ts";
+import { addExportRoute } from "./routes/export.ts";
+import { addGraphRoutes } from "./routes/graph.ts";
+import { addTransactionRoutes } from "./routes/transactions.ts";
+import { addUserRoutes } from "./routes/users.ts";
 
 export interface HttpServerDeps
   extends ListenerDeps,

@@ -1,11 +1,11 @@
 import type { FastifyRequest } from "fastify";
-import { originOf } from "../../../admin/http/audit.js";
-import { principalOf } from "../../../admin/http/principal.js";
-import { stringParam } from "../../../admin/http/query-string.js";
-import type { RouteCall } from "../../../admin/http/route.js";
-import { ANY } from "../../../admin/http/schemas.js";
-import { invalid } from "../../../admin/invalid-field.js";
-import type { JsonObject, JsonValue } from "../../../base/index.js";
+import { originOf } from "../../../admin/http/audit.ts";
+import { principalOf } from "../../../admin/http/principal.ts";
+import { stringParam } from "../../../admin/http/query-string.ts";
+import type { RouteCall } from "../../../admin/http/route.ts";
+import { ANY } from "../../../admin/http/schemas.ts";
+import { invalid } from "../../../admin/invalid-field.ts";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
 import {
   fromJson,
   type JsonFormat,
@@ -13,8 +13,8 @@ import {
   type Value,
   ValueError,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { plainName } from "../../../storage/values/stored.js";
+} from "../../../storage/values/index.ts";
+import { plainName } from "../../../storage/values/stored.ts";
 import {
   executionBytes,
   isReadOnlyRequest,
@@ -23,15 +23,15 @@ import {
   mayWrite,
   ReplicationError,
   Reservation,
-} from "../../service/index.js";
+} from "../../service/index.ts";
 import {
   type DatabaseName,
   QueryError,
   type QueryResult,
   type TransactionOptions,
-} from "../../session/index.js";
-import type { HttpContext } from "./database-context.js";
-import { clientOf, readOptions, writeOptions } from "./request-options.js";
+} from "../../session/index.ts";
+import type { HttpContext } from "./database-context.ts";
+import { clientOf, readOptions, writeOptions } from "./request-options.ts";
 
 /** A Cypher request, parsed from the body of `/query` or of Neo4j's Query API. */
 export interface StatementRequest {

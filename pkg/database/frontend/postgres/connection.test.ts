@@ -7,10 +7,10 @@ import {
   requests,
   STARTUP,
   settle,
-} from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { readFirstPacket } from "./first-packet.js";
-import type { PostgresLimits } from "./limits.js";
+} from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { readFirstPacket } from "./first-packet.ts";
+import type { PostgresLimits } from "./limits.ts";
 
 let fixture: SqlFixture;
 beforeAll(async () => {

@@ -1,14 +1,14 @@
 import type { Duplex } from "node:stream";
-import { isError } from "../../../base/built-ins.js";
-import { InvariantViolation } from "../../../base/index.js";
-import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
+import { isError } from "../../../base/built-ins.ts";
+import { InvariantViolation } from "../../../base/index.ts";
+import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.ts";
 import {
   type Authenticator,
   MEMORY_LIMITS,
   mayWrite,
   type Peer,
   type RequestMemory,
-} from "../../service/index.js";
+} from "../../service/index.ts";
 import {
   type NoticeListener,
   READ_CONSISTENCY,
@@ -18,14 +18,14 @@ import {
   type SqlNotice,
   type SqlRows,
   type SqlSession,
-} from "../../session/sql/index.js";
-import type { TerminateReason } from "../../txn/index.js";
-import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.js";
-import { type Frame, FrameDecoder } from "./frames.js";
-import type { PostgresLimits } from "./limits.js";
-import { checkValues, MessageMemory } from "./message-memory.js";
-import { errorResponse } from "./messages.js";
-import { runProtocol } from "./protocol.js";
+} from "../../session/sql/index.ts";
+import type { TerminateReason } from "../../txn/index.ts";
+import type { AuthenticatedClient, Effect, StartupInfo } from "./effects.ts";
+import { type Frame, FrameDecoder } from "./frames.ts";
+import type { PostgresLimits } from "./limits.ts";
+import { checkValues, MessageMemory } from "./message-memory.ts";
+import { errorResponse } from "./messages.ts";
+import { runProtocol } from "./protocol.ts";
 
 /** What all connections of a server share. */
 export interface SharedDeps extends RuntimeDeps {

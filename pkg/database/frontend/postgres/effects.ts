@@ -1,4 +1,4 @@
-import type { Credentials, Principal, ScramChallenge } from "../../service/index.js";
+import type { Credentials, Principal, ScramChallenge } from "../../service/index.ts";
 import type {
   ParsedText,
   SettingChange,
@@ -9,8 +9,8 @@ import type {
   SqlStatement,
   SqlWarning,
   StatementSettings,
-} from "../../session/sql/index.js";
-import type { Frame } from "./frames.js";
+} from "../../session/sql/index.ts";
+import type { Frame } from "./frames.ts";
 
 /**
  * An effect: a request for I/O or for a SQL session call, yielded by the generator that implements

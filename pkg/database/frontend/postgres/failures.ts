@@ -1,6 +1,6 @@
-import { isError } from "../../../base/built-ins.js";
-import { type ErrorCode, ReplicationError } from "../../service/index.js";
-import { SqlError, type SqlErrorDetails } from "../../session/sql/index.js";
+import { isError } from "../../../base/built-ins.ts";
+import { type ErrorCode, ReplicationError } from "../../service/index.ts";
+import { SqlError, type SqlErrorDetails } from "../../session/sql/index.ts";
 
 /** Errors of classes 40, 53 and 57 are safe to retry. */
 const REPLICATION_ERROR_CODES: Readonly<Record<ErrorCode, string>> = {

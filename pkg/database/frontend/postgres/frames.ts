@@ -1,5 +1,5 @@
-import { ByteCollector } from "../../../base/byte-collector.js";
-import { protocolViolation } from "./failures.js";
+import { ByteCollector } from "../../../base/byte-collector.ts";
+import { protocolViolation } from "./failures.ts";
 
 export interface Frame {
   /** The message type byte. Empty for the startup message, which has none. */

@@ -13,6 +13,6 @@
  * - Notifications are delivered only between transactions.
  */
 
-export { PostgresConnection } from "./connection.js";
-export { POSTGRES_LIMITS } from "./limits.js";
-export { PostgresServer } from "./server.js";
+export { PostgresConnection } from "./connection.ts";
+export { POSTGRES_LIMITS } from "./limits.ts";
+export { PostgresServer } from "./server.ts";

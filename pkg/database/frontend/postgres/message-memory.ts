@@ -4,7 +4,7 @@ import {
   MEMORY_LIMITS,
   type RequestMemory,
   Reservation,
-} from "../../service/index.js";
+} from "../../service/index.ts";
 
 /** The syntax tree of a value in SQL text, or a row or field of COPY data or of an array. */
 const SQL_VALUE_BYTES = 1_000;

@@ -1,9 +1,9 @@
 import { serialize } from "pg-protocol";
 import { describe, expect, it } from "vitest";
-import { ResponseDecoder } from "../../../../test/support/sql/response-decoder.js";
-import { type SqlColumn, UTF8 } from "../../session/sql/index.js";
-import * as messages from "./messages.js";
-import { readRequest } from "./requests.js";
+import { ResponseDecoder } from "../../../../test/support/sql/response-decoder.ts";
+import { type SqlColumn, UTF8 } from "../../session/sql/index.ts";
+import * as messages from "./messages.ts";
+import { readRequest } from "./requests.ts";
 
 const LONG = "ü😀".repeat(500);
 const column = { name: LONG, typeOid: 1043, typeSize: -1, typeModifier: 24 } as SqlColumn;

@@ -1,6 +1,6 @@
 import { Writer } from "pg-protocol/dist/buffer-writer.js";
-import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/sql/index.js";
-import type { Failure } from "./failures.js";
+import { type Encoding, type SqlColumn, type SqlNotice, UTF8 } from "../../session/sql/index.ts";
+import type { Failure } from "./failures.ts";
 
 /** All connections can share it, because each message is encoded in one synchronous call. */
 const writer = new Writer(64);

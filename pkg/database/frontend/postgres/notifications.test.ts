@@ -2,8 +2,8 @@ import { afterAll, beforeAll, expect, it } from "vitest";
 import {
   type DecodedMessage,
   openAuthenticated,
-} from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+} from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
 
 let fixture: SqlFixture;
 beforeAll(async () => {

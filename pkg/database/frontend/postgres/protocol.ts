@@ -1,6 +1,6 @@
-import { isError } from "../../../base/built-ins.js";
-import { ByteCollector } from "../../../base/byte-collector.js";
-import { MEMORY_LIMITS } from "../../service/index.js";
+import { isError } from "../../../base/built-ins.ts";
+import { ByteCollector } from "../../../base/byte-collector.ts";
+import { MEMORY_LIMITS } from "../../service/index.ts";
 import type {
   SqlAction,
   SqlArguments,
@@ -8,12 +8,12 @@ import type {
   SqlColumn,
   SqlNotice,
   SqlStatement,
-} from "../../session/sql/index.js";
-import { SqlError } from "../../session/sql/index.js";
-import { type OpenResult, perform, type Routine, send } from "./effects.js";
-import { type Failure, protocolViolation, toFailure } from "./failures.js";
-import type { Frame } from "./frames.js";
-import type { PostgresLimits } from "./limits.js";
+} from "../../session/sql/index.ts";
+import { SqlError } from "../../session/sql/index.ts";
+import { type OpenResult, perform, type Routine, send } from "./effects.ts";
+import { type Failure, protocolViolation, toFailure } from "./failures.ts";
+import type { Frame } from "./frames.ts";
+import type { PostgresLimits } from "./limits.ts";
 import {
   bindComplete,
   closeComplete,
@@ -33,10 +33,10 @@ import {
   rowDescription,
   type TransactionState,
   warning,
-} from "./messages.js";
-import { type Request, readRequest } from "./requests.js";
-import type { Settings, SettingsState } from "./settings.js";
-import { startup } from "./startup.js";
+} from "./messages.ts";
+import { type Request, readRequest } from "./requests.ts";
+import type { Settings, SettingsState } from "./settings.ts";
+import { startup } from "./startup.ts";
 
 /** The wire protocol of one connection. */
 export function* runProtocol(limits: PostgresLimits): Routine {

@@ -1,6 +1,6 @@
 import { BufferReader } from "pg-protocol/dist/buffer-reader.js";
-import { type Encoding, type SqlArguments, UTF8 } from "../../session/sql/index.js";
-import { protocolViolation } from "./failures.js";
+import { type Encoding, type SqlArguments, UTF8 } from "../../session/sql/index.ts";
+import { protocolViolation } from "./failures.ts";
 
 /** The frontend messages that are valid after authentication. */
 export type Request =

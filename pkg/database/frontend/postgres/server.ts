@@ -1,12 +1,12 @@
 import type { Socket } from "node:net";
-import type { ClientTls } from "../../../admin/listeners/client-tls.js";
-import type { Address, Cancel } from "../../../runtime/index.js";
-import { peerOf } from "../../service/index.js";
-import { SocketServer } from "../socket/socket-server.js";
-import { PostgresConnection, type SharedDeps } from "./connection.js";
-import { type FirstPacket, readFirstPacket } from "./first-packet.js";
-import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.js";
-import { errorResponse } from "./messages.js";
+import type { ClientTls } from "../../../admin/listeners/client-tls.ts";
+import type { Address, Cancel } from "../../../runtime/index.ts";
+import { peerOf } from "../../service/index.ts";
+import { SocketServer } from "../socket/socket-server.ts";
+import { PostgresConnection, type SharedDeps } from "./connection.ts";
+import { type FirstPacket, readFirstPacket } from "./first-packet.ts";
+import { POSTGRES_LIMITS, type PostgresLimits } from "./limits.ts";
+import { errorResponse } from "./messages.ts";
 
 export interface PostgresServerDeps extends SharedDeps {
   /** Port 0 picks a free one. */

@@ -1,8 +1,8 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { until } from "../../../../test/harness/until.js";
-import { requests } from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { type Client, openClient } from "../../../../test/support/sql/transcript.js";
+import { until } from "../../../../test/harness/until.ts";
+import { requests } from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { type Client, openClient } from "../../../../test/support/sql/transcript.ts";
 
 let fixture: SqlFixture;
 let one: Client;

@@ -1,4 +1,4 @@
-import type { ReadLevel } from "../../../replication/replicator.js";
+import type { ReadLevel } from "../../../replication/replicator.ts";
 import {
   canonicalSetting,
   type Encoding,
@@ -10,7 +10,7 @@ import {
   type StatementSettings,
   type TIMEOUTS,
   UTF8,
-} from "../../session/sql/index.js";
+} from "../../session/sql/index.ts";
 
 const READ_ONLY_DEFAULT = "default_transaction_read_only";
 const READ_ONLY = "transaction_read_only";

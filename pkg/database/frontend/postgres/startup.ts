@@ -1,8 +1,8 @@
-import type { Principal, ScramChallenge } from "../../service/index.js";
-import { SqlError } from "../../session/sql/index.js";
-import { type AuthenticatedClient, perform, type Routine, send } from "./effects.js";
-import { protocolViolation } from "./failures.js";
-import type { PostgresLimits } from "./limits.js";
+import type { Principal, ScramChallenge } from "../../service/index.ts";
+import { SqlError } from "../../session/sql/index.ts";
+import { type AuthenticatedClient, perform, type Routine, send } from "./effects.ts";
+import { protocolViolation } from "./failures.ts";
+import type { PostgresLimits } from "./limits.ts";
 import {
   authenticationCleartextPassword,
   authenticationOk,
@@ -12,9 +12,9 @@ import {
   parameterStatus,
   saslContinue,
   saslFinal,
-} from "./messages.js";
-import { FieldReader } from "./requests.js";
-import { Settings } from "./settings.js";
+} from "./messages.ts";
+import { FieldReader } from "./requests.ts";
+import { Settings } from "./settings.ts";
 
 const MAJOR = 3;
 const MECHANISM = "SCRAM-SHA-256";

@@ -1,11 +1,11 @@
 import { expect, it, onTestFinished } from "vitest";
-import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
 import {
   dialFixture,
   readTranscript,
   replay,
   TRANSCRIPTS,
-} from "../../../../test/support/sql/wire-client.js";
+} from "../../../../test/support/sql/wire-client.ts";
 
 async function dial() {
   const fixture = await openSqlFixture();

@@ -4,8 +4,8 @@ import {
   openAuthenticated,
   requests,
   settle,
-} from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+} from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
 
 let fixture: SqlFixture;
 beforeAll(async () => {

@@ -1,8 +1,8 @@
 import { createServer, type Server, type Socket } from "node:net";
 import { createServer as createTlsServer, type Server as TlsServer } from "node:tls";
-import { bind } from "../../../admin/listeners/bind.js";
-import { type ClientTls, tlsOptions } from "../../../admin/listeners/client-tls.js";
-import { type Address, type Cancel, delay, type RuntimeDeps } from "../../../runtime/index.js";
+import { bind } from "../../../admin/listeners/bind.ts";
+import { type ClientTls, tlsOptions } from "../../../admin/listeners/client-tls.ts";
+import { type Address, type Cancel, delay, type RuntimeDeps } from "../../../runtime/index.ts";
 
 /** A protocol connection, as the socket server manages it. */
 export interface ClientConnection {

@@ -1,12 +1,12 @@
-import type { ClientTls } from "../../../admin/listeners/client-tls.js";
-import { originPolicyOf } from "../../../admin/listeners/origin-policy.js";
-import { type Config, formatHostPort } from "../../../config/index.js";
-import { explainAddressError } from "../../../replication/listen-error.js";
-import type { Logger } from "../../../runtime/index.js";
-import { systemClock, systemTimers } from "../../../runtime/node/time.js";
-import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.js";
-import type { Service } from "../../service/index.js";
-import type { Queries } from "../../session/index.js";
+import type { ClientTls } from "../../../admin/listeners/client-tls.ts";
+import { originPolicyOf } from "../../../admin/listeners/origin-policy.ts";
+import { type Config, formatHostPort } from "../../../config/index.ts";
+import { explainAddressError } from "../../../replication/listen-error.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import type { BoltServer, RoutingTable } from "../../frontend/bolt/index.ts";
+import type { Service } from "../../service/index.ts";
+import type { Queries } from "../../session/index.ts";
 
 /** Lifetime of a driver's routing table; short because leaders change. */
 const ROUTES_TTL_SECONDS = 10;
@@ -38,7 +38,7 @@ export async function listenBolt(
 ): Promise<ListeningBolt> {
   // Loaded on demand: an embedded graph without Bolt does not need it.
   const { BoltServer, KEEP_ALIVES_PER_TIMEOUT, QuerySessions } = await import(
-    "../../frontend/bolt/index.js"
+    "../../frontend/bolt/index.ts"
   );
   const { receiveTimeoutMs } = config.bolt;
   const server = new BoltServer({

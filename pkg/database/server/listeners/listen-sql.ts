@@ -1,11 +1,11 @@
-import type { ClientTls } from "../../../admin/listeners/client-tls.js";
-import { type Config, formatHostPort } from "../../../config/index.js";
-import { explainAddressError } from "../../../replication/listen-error.js";
-import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import type { PostgresServer } from "../../frontend/postgres/index.js";
-import type { Service } from "../../service/index.js";
-import type { OpenSqlParts } from "../../session/sql/index.js";
-import type { LocalSql } from "../local-sql.js";
+import type { ClientTls } from "../../../admin/listeners/client-tls.ts";
+import { type Config, formatHostPort } from "../../../config/index.ts";
+import { explainAddressError } from "../../../replication/listen-error.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.ts";
+import type { PostgresServer } from "../../frontend/postgres/index.ts";
+import type { Service } from "../../service/index.ts";
+import type { OpenSqlParts } from "../../session/sql/index.ts";
+import type { LocalSql } from "../local-sql.ts";
 
 export interface SqlListenerDeps extends Pick<OpenSqlParts, "replicator" | "logger"> {
   readonly localSql: LocalSql;
@@ -22,8 +22,8 @@ export interface ListeningSql extends Pick<PostgresServer, "reloadTls" | "close"
 export async function listenSql(config: Config, deps: SqlListenerDeps): Promise<ListeningSql> {
   // Loaded on demand: most nodes do not serve SQL.
   const [{ PostgresServer }, { POSTGRES_VERSION }] = await Promise.all([
-    import("../../frontend/postgres/index.js"),
-    import("../../sql/index.js"),
+    import("../../frontend/postgres/index.ts"),
+    import("../../sql/index.ts"),
   ]);
   const { localSql, service, tls, logger } = deps;
   const server = new PostgresServer({

@@ -1,12 +1,12 @@
-import { type AuditEntry, type AuditLog, EMBEDDER } from "../../../admin/auth/audit-log.js";
-import type { Principal } from "../../../admin/auth/principal.js";
-import type { Receipt } from "../../../replication/index.js";
-import type { UserRequest } from "./user-request.js";
+import { type AuditEntry, type AuditLog, EMBEDDER } from "../../../admin/auth/audit-log.ts";
+import type { Principal } from "../../../admin/auth/principal.ts";
+import type { Receipt } from "../../../replication/index.ts";
+import type { UserRequest } from "./user-request.ts";
 import {
   UserTransaction,
   type UserTransactionDeps,
   type UserTransactionOptions,
-} from "./user-transaction.js";
+} from "./user-transaction.ts";
 
 /** Records rejected requests in the audit log at once, and the others with the outcome of the commit. */
 export class AuditedUserTransaction extends UserTransaction {

@@ -1,14 +1,14 @@
 import { describe, expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../../test/support/index.js";
-import { createTestService } from "../../../../test/support/service.js";
-import { parsePasswordPolicy } from "../../../admin/auth/authentication.js";
-import type { Principal } from "../../../admin/auth/principal.js";
-import { type ScramChallenge, ScramSalts } from "../../../admin/auth/scram.js";
-import { NO_POSITION } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
-import { systemRandom } from "../../../runtime/node/index.js";
-import { createMemoryStorage, encodeUserCommand } from "../../../storage/index.js";
-import type { UserRequest } from "./user-request.js";
+import { settle, VirtualTime } from "../../../../test/support/index.ts";
+import { createTestService } from "../../../../test/support/service.ts";
+import { parsePasswordPolicy } from "../../../admin/auth/authentication.ts";
+import type { Principal } from "../../../admin/auth/principal.ts";
+import { type ScramChallenge, ScramSalts } from "../../../admin/auth/scram.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/index.ts";
+import { systemRandom } from "../../../runtime/node/index.ts";
+import { createMemoryStorage, encodeUserCommand } from "../../../storage/index.ts";
+import type { UserRequest } from "./user-request.ts";
 
 const PASSWORD = "password of ann";
 const ANN: UserRequest & { readonly kind: "create" } = {

@@ -6,13 +6,13 @@
  */
 
 import { hash } from "node:crypto";
-import { createVerifier, matchesPassword, parseVerifier } from "../../../admin/auth/scram.js";
-import type { JsonValue } from "../../../base/index.js";
-import { type Receipt, ReplicationError } from "../../../replication/index.js";
-import type { Random } from "../../../runtime/index.js";
-import { KEY_REUSED } from "../../../state-machine/idempotency-cache.js";
-import { type FindRequest, findOutcome } from "../request-id.js";
-import type { UserRequest } from "./user-request.js";
+import { createVerifier, matchesPassword, parseVerifier } from "../../../admin/auth/scram.ts";
+import type { JsonValue } from "../../../base/index.ts";
+import { type Receipt, ReplicationError } from "../../../replication/index.ts";
+import type { Random } from "../../../runtime/index.ts";
+import { KEY_REUSED } from "../../../state-machine/idempotency-cache.ts";
+import { type FindRequest, findOutcome } from "../request-id.ts";
+import type { UserRequest } from "./user-request.ts";
 
 export interface UserClaimDeps {
   readonly random: Random;

@@ -1,11 +1,11 @@
-import type { UserSource } from "../../../admin/auth/stored-users.js";
-import { type Awaitable, NO_POSITION, type Position } from "../../../base/index.js";
-import type { MemberCalls } from "../../../replication/client/member-calls.js";
-import { ReplicationError, type Replicator } from "../../../replication/index.js";
-import type { Cancel, Logger, Timers } from "../../../runtime/index.js";
-import type { User } from "../../../storage/index.js";
-import { DROPPED_MARKER } from "../../../storage/users/user.js";
-import type { ServiceStorage } from "../service-storage.js";
+import type { UserSource } from "../../../admin/auth/stored-users.ts";
+import { type Awaitable, NO_POSITION, type Position } from "../../../base/index.ts";
+import type { MemberCalls } from "../../../replication/client/member-calls.ts";
+import { ReplicationError, type Replicator } from "../../../replication/index.ts";
+import type { Cancel, Logger, Timers } from "../../../runtime/index.ts";
+import type { User } from "../../../storage/index.ts";
+import { DROPPED_MARKER } from "../../../storage/users/user.ts";
+import type { ServiceStorage } from "../service-storage.ts";
 
 /** Interval at which a node looks for changes that were made through other nodes. */
 const POLL_MS = 100;

@@ -1,5 +1,5 @@
-import { ROLES, type Role, USER_LIMITS } from "../../../admin/auth/principal.js";
-import { ReplicationError } from "../../../replication/index.js";
+import { ROLES, type Role, USER_LIMITS } from "../../../admin/auth/principal.ts";
+import { ReplicationError } from "../../../replication/index.ts";
 
 /** A change of users, as a client states it. It holds plaintext passwords, so it is never logged. */
 export type UserRequest =

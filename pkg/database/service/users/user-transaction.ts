@@ -1,20 +1,20 @@
-import type { Origin } from "../../../admin/auth/audit-log.js";
-import type { Authenticator } from "../../../admin/auth/authentication.js";
-import { accessError, type Principal, USER_LIMITS } from "../../../admin/auth/principal.js";
-import { createVerifier } from "../../../admin/auth/scram.js";
-import { type Command, type Receipt, ReplicationError } from "../../../replication/index.js";
-import type { WriteOptions } from "../../../replication/replicator.js";
-import type { User } from "../../../storage/index.js";
+import type { Origin } from "../../../admin/auth/audit-log.ts";
+import type { Authenticator } from "../../../admin/auth/authentication.ts";
+import { accessError, type Principal, USER_LIMITS } from "../../../admin/auth/principal.ts";
+import { createVerifier } from "../../../admin/auth/scram.ts";
+import { type Command, type Receipt, ReplicationError } from "../../../replication/index.ts";
+import type { WriteOptions } from "../../../replication/replicator.ts";
+import type { User } from "../../../storage/index.ts";
 import {
   encodeUserCommand,
   USER_OPERATIONS_MAX,
   type UserOperation,
-} from "../../../storage/users/user-command.js";
-import { UserWriteSet } from "../../../storage/users/user-write-set.js";
-import { toRequestId } from "../request-id.js";
-import { UserClaim, type UserClaimDeps } from "./user-claim.js";
-import { isAdministrator, type UserDirectory } from "./user-directory.js";
-import { checkName, checkPassword, toRole, type UserRequest } from "./user-request.js";
+} from "../../../storage/users/user-command.ts";
+import { UserWriteSet } from "../../../storage/users/user-write-set.ts";
+import { toRequestId } from "../request-id.ts";
+import { UserClaim, type UserClaimDeps } from "./user-claim.ts";
+import { isAdministrator, type UserDirectory } from "./user-directory.ts";
+import { checkName, checkPassword, toRole, type UserRequest } from "./user-request.ts";
 
 /** A user without its secrets. */
 export type UserInfo = Pick<User, "name" | "roles" | "changeRequired" | "suspended">;

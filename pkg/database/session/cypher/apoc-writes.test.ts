@@ -3,7 +3,7 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
+} from "../../../../test/support/query-fixture.ts";
 
 let fixture: QueryFixture;
 beforeAll(async () => {

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
-import { systemClock } from "../../../runtime/node/index.js";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { systemClock } from "../../../runtime/node/index.ts";
 
 let fixture: QueryFixture;
 beforeEach(async () => {

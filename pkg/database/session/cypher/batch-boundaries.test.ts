@@ -1,12 +1,12 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { Session } from "../../../../test/support/cypher/session.js";
+import { Session } from "../../../../test/support/cypher/session.ts";
 import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { APOC_PROCEDURES } from "../../cypher/apoc/procedures.js";
-import { CypherEngine } from "../../cypher/index.js";
+} from "../../../../test/support/query-fixture.ts";
+import { APOC_PROCEDURES } from "../../cypher/apoc/procedures.ts";
+import { CypherEngine } from "../../cypher/index.ts";
 
 let fixture: QueryFixture;
 beforeAll(async () => {

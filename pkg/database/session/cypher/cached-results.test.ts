@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { PlanStep } from "../../cypher/index.js";
-import { type CachedResult, decodeNote, encodeNote } from "./cached-results.js";
-import type { Summary } from "./protocol.js";
+import type { PlanStep } from "../../cypher/index.ts";
+import { type CachedResult, decodeNote, encodeNote } from "./cached-results.ts";
+import type { Summary } from "./protocol.ts";
 
 const step = (operator: string, rows: number, ...children: PlanStep[]): PlanStep => ({
   operator,

@@ -5,10 +5,10 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
-import type { PlanStep } from "../../cypher/index.js";
-import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/index.ts";
+import type { PlanStep } from "../../cypher/index.ts";
+import type { Batch, RowFormat, StatementType, Summary } from "./protocol.ts";
 
 /** The result of one statement, as the client received it. */
 export interface CachedResult {

@@ -1,14 +1,14 @@
-import type { QuerySource } from "../../../storage/graph-source.js";
+import type { QuerySource } from "../../../storage/graph-source.ts";
 import {
   entityOf,
   hasEntries,
   labelsOf,
   type SchemaDefinition,
-} from "../../../storage/index/schema-definition.js";
-import { plainName, type Value, type ValueMap } from "../../../storage/values/index.js";
-import type { Catalog, CatalogRow } from "../../cypher/index.js";
-import { INDEX_PROVIDERS } from "./schema-options.js";
-import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.js";
+} from "../../../storage/index/schema-definition.ts";
+import { plainName, type Value, type ValueMap } from "../../../storage/values/index.ts";
+import type { Catalog, CatalogRow } from "../../cypher/index.ts";
+import { INDEX_PROVIDERS } from "./schema-options.ts";
+import { hasSameSchema, isIneffective, type SchemaRule, schemaRules } from "./schema-rules.ts";
 
 const CONSTRAINT_TYPES = {
   unique: "UNIQUENESS",

@@ -1,10 +1,10 @@
 /** Derives from the columns of a CREATE what other statements derive from their write set. */
 
-import type { JsonValue } from "../../../base/index.js";
-import { type CreationBatch, encodeCreationRows } from "../../../storage/graph/creation-batch.js";
-import { areValidCreations } from "../../../storage/graph/validate.js";
-import type { SchemaDefinition } from "../../../storage/index.js";
-import { mayBeFloats } from "../../../storage/packed-floats.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { type CreationBatch, encodeCreationRows } from "../../../storage/graph/creation-batch.ts";
+import { areValidCreations } from "../../../storage/graph/validate.ts";
+import type { SchemaDefinition } from "../../../storage/index.ts";
+import { mayBeFloats } from "../../../storage/packed-floats.ts";
 import {
   EdgeValue,
   NodeValue,
@@ -12,8 +12,8 @@ import {
   storedName,
   toStored,
   type Value,
-} from "../../../storage/values/index.js";
-import type { CreationColumns, EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+} from "../../../storage/values/index.ts";
+import type { CreationColumns, EdgeEntry, Entries, NodeEntry } from "../../cypher/index.ts";
 
 /** @returns undefined if the entities must be sent as a list, which also reports an invalid one */
 export function encodeColumns(columns: CreationColumns, level: number): CreationBatch | undefined {

@@ -1,17 +1,17 @@
 /** SHOW CONFLICTS and the procedure that resolves a conflict, where statements run. */
 
 import { isDeepStrictEqual } from "node:util";
-import type { JsonObject } from "../../../base/index.js";
-import { wholeNumberOf } from "../../../storage/graph/write-intent.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { wholeNumberOf } from "../../../storage/graph/write-intent.ts";
 import {
   fromStored,
   toStoredMap,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import { type Catalog, type CatalogRow, CypherError, type Procedure } from "../../cypher/index.js";
-import type { Conflict } from "../../service/index.js";
-import type { StatementContext } from "./protocol.js";
+} from "../../../storage/values/index.ts";
+import { type Catalog, type CatalogRow, CypherError, type Procedure } from "../../cypher/index.ts";
+import type { Conflict } from "../../service/index.ts";
+import type { StatementContext } from "./protocol.ts";
 
 const CHOICE_KEYS: readonly string[] = ["keep", "origin", "seq", "value", "entity"];
 

@@ -1,8 +1,8 @@
-import type { JsonObject, Position } from "../../../base/index.js";
-import type { PendingResolution, Service } from "../../service/index.js";
-import { QueryError } from "./error.js";
-import type { TransactionOptions } from "./query-transaction.js";
-import { readOnly } from "./user-changes.js";
+import type { JsonObject, Position } from "../../../base/index.ts";
+import type { PendingResolution, Service } from "../../service/index.ts";
+import { QueryError } from "./error.ts";
+import type { TransactionOptions } from "./query-transaction.ts";
+import { readOnly } from "./user-changes.ts";
 
 /** Validates the resolution of a Cypher transaction. It is a command of its own, sent at the commit. */
 export async function prepareResolution(

@@ -5,15 +5,15 @@ import type {
   SchemaDefinition,
   SourceEdge,
   SourceNode,
-} from "../../../storage/index.js";
+} from "../../../storage/index.ts";
 import {
   type EdgeValue,
   edgeFromStored,
   isUnescaped,
   NodeValue,
   nodeFromStored,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+} from "../../../storage/values/index.ts";
+import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.ts";
 
 /**
  * The constraints that are checked after each statement. A later statement may still satisfy an

@@ -1,12 +1,12 @@
-import type { Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { delay, type Timers } from "../../../runtime/index.js";
-import type { PageRequest, QuerySource } from "../../../storage/graph-source.js";
-import { type SchemaDefinition, toDefinition } from "../../../storage/index/schema-definition.js";
-import { duplicateMessage, missingMessage } from "../../../storage/index/violation-messages.js";
-import type { Operation } from "../../../storage/index.js";
-import type { QueryHost, Survey } from "./protocol.js";
-import { settled } from "./settled.js";
+import type { Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { delay, type Timers } from "../../../runtime/index.ts";
+import type { PageRequest, QuerySource } from "../../../storage/graph-source.ts";
+import { type SchemaDefinition, toDefinition } from "../../../storage/index/schema-definition.ts";
+import { duplicateMessage, missingMessage } from "../../../storage/index/violation-messages.ts";
+import type { Operation } from "../../../storage/index.ts";
+import type { QueryHost, Survey } from "./protocol.ts";
+import { settled } from "./settled.ts";
 
 /** A constraint whose check scans at most this many entities is checked when it is applied. */
 const FEW_ENTITIES = 2_000;

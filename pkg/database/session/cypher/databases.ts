@@ -1,8 +1,8 @@
 /** The graph database `neo4j`, and `system`, which describes the server and holds no graph. */
 
-import type { Catalog, CatalogRow } from "../../cypher/index.js";
-import { QueryError } from "./error.js";
-import type { DatabaseHost, DatabaseName, ServerInfo } from "./server-info.js";
+import type { Catalog, CatalogRow } from "../../cypher/index.ts";
+import { QueryError } from "./error.ts";
+import type { DatabaseHost, DatabaseName, ServerInfo } from "./server-info.ts";
 
 export type { DatabaseHost, DatabaseName, ServerInfo };
 

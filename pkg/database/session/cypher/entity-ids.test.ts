@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import { systemRandom } from "../../../runtime/node/index.js";
-import { freshIds } from "./entity-ids.js";
-import { IdBlocks, RANGE_IDS } from "./id-blocks.js";
-import { seededNumbers } from "./seeded.js";
+import { systemRandom } from "../../../runtime/node/index.ts";
+import { freshIds } from "./entity-ids.ts";
+import { IdBlocks, RANGE_IDS } from "./id-blocks.ts";
+import { seededNumbers } from "./seeded.ts";
 
 const EMPTY = { isTaken: () => false };
 

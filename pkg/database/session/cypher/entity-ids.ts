@@ -1,9 +1,9 @@
 import { hash } from "node:crypto";
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
-import type { QuerySource } from "../../../storage/index.js";
-import type { EntityKind } from "../../../storage/keyed-graph.js";
-import type { QueryContext, WriteSet } from "../../cypher/index.js";
-import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.js";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
+import type { QuerySource } from "../../../storage/index.ts";
+import type { EntityKind } from "../../../storage/keyed-graph.ts";
+import type { QueryContext, WriteSet } from "../../cypher/index.ts";
+import { ID_END, ID_FIRST, RANGE_IDS } from "./id-blocks.ts";
 
 interface TakenIds {
   /** @param number - the value of `id` */

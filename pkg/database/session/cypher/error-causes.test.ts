@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
 
 let fixture: QueryFixture;
 beforeAll(async () => {

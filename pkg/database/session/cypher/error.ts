@@ -1,5 +1,5 @@
-import type { Outcome } from "../../../replication/index.js";
-import type { FailedQuery } from "./protocol.js";
+import type { Outcome } from "../../../replication/index.ts";
+import type { FailedQuery } from "./protocol.ts";
 
 /** A transaction conflicted too often, or timed out; running it again may succeed. */
 export type TransientCode =

@@ -1,16 +1,16 @@
 /** Runs Cypher executions through the transaction layer. */
 
-import { ReplicationError } from "../../../replication/index.js";
+import { ReplicationError } from "../../../replication/index.ts";
 import {
   type Attempt,
   type Execution,
   type Transaction,
   TransactionError,
-} from "../../txn/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import { QueryError } from "./error.js";
-import type { BatchFailure } from "./protocol.js";
-import { toQueryError } from "./refusals.js";
+} from "../../txn/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import { QueryError } from "./error.ts";
+import type { BatchFailure } from "./protocol.ts";
+import { toQueryError } from "./refusals.ts";
 
 const CONFLICT_CODES: ReadonlySet<string> = new Set(["VERSION_MISMATCH", "NOT_FOUND", "CONFLICT"]);
 

@@ -1,9 +1,9 @@
 import { describe, expect, it, onTestFinished } from "vitest";
-import { requires } from "../../../../test/harness/prerequisites.js";
-import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.js";
-import { type Hits, luceneHits } from "../../../../test/support/fulltext/lucene.js";
-import { repeated, scaled } from "../../../../test/support/lane-sampling.js";
-import { openQueryFixture } from "../../../../test/support/query-fixture.js";
+import { requires } from "../../../../test/harness/prerequisites.ts";
+import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.ts";
+import { type Hits, luceneHits } from "../../../../test/support/fulltext/lucene.ts";
+import { repeated, scaled } from "../../../../test/support/lane-sampling.ts";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 
 const SEARCH =
   "CALL db.index.fulltext.queryNodes('texts', $query) YIELD node, score RETURN node.at, score";

@@ -1,10 +1,10 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { TextGenerator } from "../../../../test/support/fulltext/generator.js";
+import { TextGenerator } from "../../../../test/support/fulltext/generator.ts";
 import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
+} from "../../../../test/support/query-fixture.ts";
 
 const JSON_ROWS = { kind: "json", jsonFormat: "readable" } as const;
 const FAILED = "Neo.ClientError.Procedure.ProcedureCallFailed";

@@ -1,16 +1,16 @@
-import { invariant, type JsonObject, type QueryMemory } from "../../../base/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import { invariant, type JsonObject, type QueryMemory } from "../../../base/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.ts";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
 import type {
   GraphSnapshot,
   GraphSnapshots,
   Operation,
   QuerySource,
   SchemaDefinition,
-} from "../../../storage/index.js";
-import { operationsMaxAt } from "../../../storage/limits.js";
-import { ChangeLimitError } from "../../cypher/change-limit.js";
+} from "../../../storage/index.ts";
+import { operationsMaxAt } from "../../../storage/limits.ts";
+import { ChangeLimitError } from "../../cypher/change-limit.ts";
 import {
   type CompiledPlan,
   type CreationColumns,
@@ -22,19 +22,19 @@ import {
   type PreparedQuery,
   type QueryContext,
   WriteSet,
-} from "../../cypher/index.js";
-import type { LockSet } from "../../txn/index.js";
-import { makeRoomForCommand } from "../measured-room.js";
-import { RetainedMemory } from "../retained-memory.js";
-import { catalogOf } from "./catalog.js";
-import { constrainedEntries, encodeColumns } from "./columnar-writes.js";
-import { conflictCatalog } from "./conflict-catalog.js";
-import { statementConstraints } from "./constrained-entities.js";
-import { type DatabaseName, serverCatalog } from "./databases.js";
-import { derivedIds, freshIds, takenIds } from "./entity-ids.js";
-import { csvReader } from "./load-csv.js";
-import { parametersOf } from "./parameter-tables.js";
-import { findWrongType } from "./property-type-check.js";
+} from "../../cypher/index.ts";
+import type { LockSet } from "../../txn/index.ts";
+import { makeRoomForCommand } from "../measured-room.ts";
+import { RetainedMemory } from "../retained-memory.ts";
+import { catalogOf } from "./catalog.ts";
+import { constrainedEntries, encodeColumns } from "./columnar-writes.ts";
+import { conflictCatalog } from "./conflict-catalog.ts";
+import { statementConstraints } from "./constrained-entities.ts";
+import { type DatabaseName, serverCatalog } from "./databases.ts";
+import { derivedIds, freshIds, takenIds } from "./entity-ids.ts";
+import { csvReader } from "./load-csv.ts";
+import { parametersOf } from "./parameter-tables.ts";
+import { findWrongType } from "./property-type-check.ts";
 import type {
   Batch,
   BatchFailure,
@@ -46,20 +46,20 @@ import type {
   Shown,
   Started,
   TransactionStart,
-} from "./protocol.js";
-import { ReadRecorder } from "./read-recorder.js";
-import { realtimeOf } from "./realtime.js";
-import { NO_ROWS } from "./row-batches.js";
-import { findViolationSince } from "./savepoint-check.js";
-import { seededNumbers } from "./seeded.js";
-import { type Statement, StatementRun, terminated } from "./statement-run.js";
-import { StatementWait } from "./statement-wait.js";
-import type { Steps } from "./steps.js";
-import { listingNotices, transactionCatalog } from "./transaction-catalog.js";
-import { UniqueCheck } from "./unique-values.js";
-import { toUserRequest, userCatalog } from "./user-statements.js";
-import { WriteLocks } from "./write-locks.js";
-import { toCreationBatch, toOperations } from "./write-set-operations.js";
+} from "./protocol.ts";
+import { ReadRecorder } from "./read-recorder.ts";
+import { realtimeOf } from "./realtime.ts";
+import { NO_ROWS } from "./row-batches.ts";
+import { findViolationSince } from "./savepoint-check.ts";
+import { seededNumbers } from "./seeded.ts";
+import { type Statement, StatementRun, terminated } from "./statement-run.ts";
+import { StatementWait } from "./statement-wait.ts";
+import type { Steps } from "./steps.ts";
+import { listingNotices, transactionCatalog } from "./transaction-catalog.ts";
+import { UniqueCheck } from "./unique-values.ts";
+import { toUserRequest, userCatalog } from "./user-statements.ts";
+import { WriteLocks } from "./write-locks.ts";
+import { toCreationBatch, toOperations } from "./write-set-operations.ts";
 
 export interface HostedTransactionDeps {
   readonly engine: CypherEngine;

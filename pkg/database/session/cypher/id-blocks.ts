@@ -1,4 +1,4 @@
-import type { Random } from "../../../runtime/index.js";
+import type { Random } from "../../../runtime/index.ts";
 
 /** Generated ids are decimals of 16 digits below 2^52: strings and numbers have the same order. */
 export const ID_FIRST = 10 ** 15;

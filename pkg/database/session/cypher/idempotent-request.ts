@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
-import type { JsonValue } from "../../../base/index.js";
-import type { CachedRequest } from "../../../storage/index.js";
-import { type FindRequest, findOutcome } from "../../service/index.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { CachedRequest } from "../../../storage/index.ts";
+import { type FindRequest, findOutcome } from "../../service/index.ts";
 import {
   type CachedResult,
   checkFingerprint,
@@ -11,9 +11,9 @@ import {
   findNote,
   isNoteOf,
   RELEASE_NOTE,
-} from "./cached-results.js";
-import type { RowFormat } from "./protocol.js";
-import { alreadyCommitted, batchesUnfinished, resultNotCached } from "./refusals.js";
+} from "./cached-results.ts";
+import type { RowFormat } from "./protocol.ts";
+import { alreadyCommitted, batchesUnfinished, resultNotCached } from "./refusals.ts";
 
 /** Commits a `note` operation. @returns the result of the first command with this request id */
 export type WriteNote = (text: string, requestId: string) => Promise<JsonValue>;

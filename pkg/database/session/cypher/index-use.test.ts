@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
-import { systemTimers } from "../../../runtime/node/index.js";
-import type { PlanStep } from "../../cypher/index.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { systemTimers } from "../../../runtime/node/index.ts";
+import type { PlanStep } from "../../cypher/index.ts";
 
 let room: QueryFixture;
 beforeEach(async () => {

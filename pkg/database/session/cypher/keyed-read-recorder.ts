@@ -1,4 +1,4 @@
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
 import type {
   ColumnReader,
   EntityTable,
@@ -9,7 +9,7 @@ import type {
   Links,
   SearchIndex,
   SourceNode,
-} from "../../../storage/index.js";
+} from "../../../storage/index.ts";
 import type {
   ChangedKeys,
   ChangePosition,
@@ -19,9 +19,9 @@ import type {
   RangeSeek,
   VectorColumn,
   VectorIndex,
-} from "../../../storage/keyed-graph.js";
-import { storedName } from "../../../storage/values/index.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
+} from "../../../storage/keyed-graph.ts";
+import { storedName } from "../../../storage/values/index.ts";
+import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.ts";
 
 /** The read set that a recorder adds to. */
 export interface ReadKeys {

@@ -1,5 +1,5 @@
-import type { Position } from "../../../base/index.js";
-import type { Bookmark } from "../../../replication/index.js";
+import type { Position } from "../../../base/index.ts";
+import type { Bookmark } from "../../../replication/index.ts";
 
 /** The part of the log that this node's transactions have seen, in the latest term that they saw. */
 export class KnownHistory {

@@ -1,5 +1,5 @@
 import { expect, it, onTestFinished } from "vitest";
-import { openQueryFixture } from "../../../../test/support/query-fixture.js";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
 
 async function open() {
   const fixture = await openQueryFixture();

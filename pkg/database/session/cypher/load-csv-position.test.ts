@@ -2,7 +2,7 @@ import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
 
 let folder: string;
 let fixture: QueryFixture;

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { gzipSync } from "node:zlib";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
 
 let folder: string;
 let room: QueryFixture;

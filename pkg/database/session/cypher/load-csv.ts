@@ -8,11 +8,11 @@ import {
   statSync,
 } from "node:fs";
 import { isAbsolute, join, relative, resolve, sep } from "node:path";
-import { redactPasswords } from "../../../base/redact-passwords.js";
-import type { Value } from "../../../storage/values/index.js";
-import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../../csv/index.js";
-import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.js";
-import { QUERY_LIMITS } from "../limits.js";
+import { redactPasswords } from "../../../base/redact-passwords.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import { CsvError, csvRows, decodeFileText, decodeRecords, decompress } from "../../csv/index.ts";
+import { type CsvReads, CypherError, type QueryContext } from "../../cypher/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
 
 const CHUNK_BYTES = 256 * 1024;
 

@@ -1,7 +1,7 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { begin, untilBlocked } from "../../../../test/support/query-clients.js";
-import { openQueryFixture } from "../../../../test/support/query-fixture.js";
-import { IdBlocks } from "./id-blocks.js";
+import { begin, untilBlocked } from "../../../../test/support/query-clients.ts";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
+import { IdBlocks } from "./id-blocks.ts";
 
 const NODES = "UNWIND range(1, 600) AS k CREATE (:P {k: k, f: toFloat(k), d: date('2020-01-02')})";
 const EDGES = "UNWIND range(1, 599) AS k MATCH (a:P {k: k}), (b:P {k: k + 1}) CREATE (a)-[:R]->(b)";

@@ -1,9 +1,9 @@
 // The published declarations need no `lib` setting of the application.
 /// <reference lib="es2024.promise" preserve="true" />
 
-import { type Awaitable, type QueryMemory, TransientMap } from "../../../base/index.js";
-import type { Clock, Timers } from "../../../runtime/index.js";
-import type { GraphSnapshots, SchemaDefinition } from "../../../storage/index.js";
+import { type Awaitable, type QueryMemory, TransientMap } from "../../../base/index.ts";
+import type { Clock, Timers } from "../../../runtime/index.ts";
+import type { GraphSnapshots, SchemaDefinition } from "../../../storage/index.ts";
 import {
   APOC_PROCEDURES,
   CypherEngine,
@@ -11,12 +11,12 @@ import {
   type Procedure,
   type RuleName,
   runtimeLimitError,
-} from "../../cypher/index.js";
-import { TOKENS_MAX } from "../token-limit.js";
-import { surveyConstraint } from "./constraint-builds.js";
-import { HostedTransaction, type HostedTransactionDeps } from "./hosted-transaction.js";
-import { LOCK_PROCEDURES } from "./lock-procedures.js";
-import { PROCEDURES } from "./procedures.js";
+} from "../../cypher/index.ts";
+import { TOKENS_MAX } from "../token-limit.ts";
+import { surveyConstraint } from "./constraint-builds.ts";
+import { HostedTransaction, type HostedTransactionDeps } from "./hosted-transaction.ts";
+import { LOCK_PROCEDURES } from "./lock-procedures.ts";
+import { PROCEDURES } from "./procedures.ts";
 import type {
   Answer,
   Batch,
@@ -29,10 +29,10 @@ import type {
   Shown,
   Survey,
   TransactionStart,
-} from "./protocol.js";
-import { type Statement, terminated } from "./statement-run.js";
-import { runSteps, type Steps } from "./steps.js";
-import { preloadVectors } from "./vector-preload.js";
+} from "./protocol.ts";
+import { type Statement, terminated } from "./statement-run.ts";
+import { runSteps, type Steps } from "./steps.ts";
+import { preloadVectors } from "./vector-preload.ts";
 
 export interface LocalHostParts {
   readonly snapshots: GraphSnapshots;

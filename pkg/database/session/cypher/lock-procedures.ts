@@ -1,5 +1,5 @@
-import { EdgeValue, NodeValue, typeName, type Value } from "../../../storage/values/index.js";
-import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
+import { EdgeValue, NodeValue, typeName, type Value } from "../../../storage/values/index.ts";
+import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.ts";
 
 type Lock = (entity: NodeValue | EdgeValue, context: QueryContext) => void;
 

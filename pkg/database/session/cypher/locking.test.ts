@@ -1,6 +1,6 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { begin, untilBlocked } from "../../../../test/support/query-clients.js";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { begin, untilBlocked } from "../../../../test/support/query-clients.ts";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
 
 let db: QueryFixture;
 beforeEach(async () => {

@@ -1,9 +1,9 @@
 /** Errors as Neo4j's clients expect them, on Bolt and on the Query API. */
 
-import { isError } from "../../../base/built-ins.js";
-import { ValueError, type ValueErrorCode } from "../../../storage/values/index.js";
-import { type ErrorCode, ReplicationError } from "../../service/index.js";
-import { withNeo4jWording } from "./violation-wording.js";
+import { isError } from "../../../base/built-ins.ts";
+import { ValueError, type ValueErrorCode } from "../../../storage/values/index.ts";
+import { type ErrorCode, ReplicationError } from "../../service/index.ts";
+import { withNeo4jWording } from "./violation-wording.ts";
 
 /**
  * Maps error codes to Neo4j status codes. The official drivers react as follows:

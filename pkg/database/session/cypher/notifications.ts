@@ -1,4 +1,4 @@
-import type { Notice } from "../../cypher/index.js";
+import type { Notice } from "../../cypher/index.ts";
 
 /** A notice under the names that Neo4j's clients know, whatever the protocol. */
 export interface Notification {

@@ -1,24 +1,24 @@
-import { invariant, NO_POSITION, type Position } from "../../../base/index.js";
-import type { ReadLevel, Replicator } from "../../../replication/index.js";
-import type { Random, RuntimeDeps } from "../../../runtime/index.js";
-import { readAtBookmark } from "../../../storage/graph/queries.js";
-import type { SqliteStorage } from "../../../storage/index.js";
-import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
-import type { Service } from "../../service/index.js";
-import type { TransactionManager } from "../../txn/index.js";
+import { invariant, NO_POSITION, type Position } from "../../../base/index.ts";
+import type { ReadLevel, Replicator } from "../../../replication/index.ts";
+import type { Random, RuntimeDeps } from "../../../runtime/index.ts";
+import { readAtBookmark } from "../../../storage/graph/queries.ts";
+import type { SqliteStorage } from "../../../storage/index.ts";
+import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.ts";
+import type { Service } from "../../service/index.ts";
+import type { TransactionManager } from "../../txn/index.ts";
 import {
   CALLER_SLOT,
   createSharedBudgets,
   openBudgets,
   type SharedBudgets,
-} from "../memory-budgets.js";
-import { startSchemaRepair } from "../migrations/schema-repair.js";
-import type { QueryPool } from "../query-pool.js";
-import { InlineRunner } from "./inline/inline-runner.js";
-import type { LocalHost } from "./local-host.js";
-import { Queries } from "./queries.js";
-import { ThreadHost } from "./thread-host.js";
-import { vectorIndexes } from "./vector-preload.js";
+} from "../memory-budgets.ts";
+import { startSchemaRepair } from "../migrations/schema-repair.ts";
+import type { QueryPool } from "../query-pool.ts";
+import { InlineRunner } from "./inline/inline-runner.ts";
+import type { LocalHost } from "./local-host.ts";
+import { Queries } from "./queries.ts";
+import { ThreadHost } from "./thread-host.ts";
+import { vectorIndexes } from "./vector-preload.ts";
 
 export interface OpenQueriesParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader">;
@@ -168,7 +168,7 @@ async function localHost({
   clock,
   timers,
 }: OpenQueriesParts): Promise<LocalHost> {
-  const { LocalHost } = await import("./local-host.js");
+  const { LocalHost } = await import("./local-host.ts");
   const { memory, readCache, connections } = openBudgets(budgets, CALLER_SLOT);
   const snapshots = new GraphSnapshots(storage.path, readCache, undefined, connections);
   storage.onRelease(() => snapshots.release());

@@ -1,9 +1,9 @@
-import { ReplicationError } from "../../../replication/index.js";
-import { CommandSizeError } from "../../../storage/graph/command-size-error.js";
-import { labelsOf } from "../../../storage/index/schema-definition.js";
-import type { Operation } from "../../../storage/index.js";
-import { STORAGE_LIMITS } from "../../../storage/limits.js";
-import { SIZE_ADVICE, SMALLER_BATCHES } from "../../cypher/change-limit.js";
+import { ReplicationError } from "../../../replication/index.ts";
+import { CommandSizeError } from "../../../storage/graph/command-size-error.ts";
+import { labelsOf } from "../../../storage/index/schema-definition.ts";
+import type { Operation } from "../../../storage/index.ts";
+import { STORAGE_LIMITS } from "../../../storage/limits.ts";
+import { SIZE_ADVICE, SMALLER_BATCHES } from "../../cypher/change-limit.ts";
 
 const UNPRINTABLE = /[\p{Cc}\p{Cs}]/u;
 const EXCERPT_LENGTH = 32;

@@ -1,7 +1,7 @@
-import { messageOf } from "../../../base/message-of.js";
-import { type ErrorCode, ReplicationError } from "../../../replication/index.js";
-import { QueryError, RetryableError } from "./error.js";
-import { NOT_RETRYABLE } from "./refusals.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { type ErrorCode, ReplicationError } from "../../../replication/index.ts";
+import { QueryError, RetryableError } from "./error.ts";
+import { NOT_RETRYABLE } from "./refusals.ts";
 
 /** Codes that no driver or proxy answers with a retry. */
 const FINAL_CODES: ReadonlySet<ErrorCode> = new Set([

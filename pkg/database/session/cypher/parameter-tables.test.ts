@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { fromStoredMap, toStored } from "../../../storage/values/index.js";
-import { copyIfStored, fromPlain } from "../../../storage/values/plain.js";
-import { parametersOf, withTables } from "./parameter-tables.js";
+import { fromStoredMap, toStored } from "../../../storage/values/index.ts";
+import { copyIfStored, fromPlain } from "../../../storage/values/plain.ts";
+import { parametersOf, withTables } from "./parameter-tables.ts";
 
 const ROWS = [
   ...[{ a: 1, b: { $float: 2 } }, { b: null, a: [{ c: 1 }] }, { a: 1 }, { a: 1, b: 2, c: 3 }, {}],

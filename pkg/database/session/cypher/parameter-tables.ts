@@ -1,14 +1,14 @@
 /** Sends long lists of maps to a query thread without an object for each, which is slow to clone. */
 
-import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
 import {
   fromStored,
   fromStoredMap,
   plainName,
   type Value,
   type ValueMap,
-} from "../../../storage/values/index.js";
-import type { ParameterTable, StatementText } from "./protocol.js";
+} from "../../../storage/values/index.ts";
+import type { ParameterTable, StatementText } from "./protocol.ts";
 
 const ROWS_MIN = 64;
 

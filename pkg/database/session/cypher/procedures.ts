@@ -1,4 +1,4 @@
-import type { QuerySource, SourceEdge, SourceNode } from "../../../storage/graph-source.js";
+import type { QuerySource, SourceEdge, SourceNode } from "../../../storage/graph-source.ts";
 import {
   EdgeValue,
   NodeValue,
@@ -6,10 +6,10 @@ import {
   plainName,
   typeName,
   type Value,
-} from "../../../storage/values/index.js";
-import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.js";
-import { RESOLVE_CONFLICT } from "./conflict-catalog.js";
-import { SERVER_PROCEDURES } from "./server-procedures.js";
+} from "../../../storage/values/index.ts";
+import type { Procedure, ProcedureField, QueryContext } from "../../cypher/index.ts";
+import { RESOLVE_CONFLICT } from "./conflict-catalog.ts";
+import { SERVER_PROCEDURES } from "./server-procedures.ts";
 
 const PAGE = 256;
 

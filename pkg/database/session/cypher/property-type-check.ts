@@ -1,14 +1,14 @@
-import { wrongTypeOf } from "../../../storage/index/membership.js";
-import { wrongTypeMessage } from "../../../storage/index/violation-messages.js";
-import type { SchemaDefinition } from "../../../storage/index.js";
+import { wrongTypeOf } from "../../../storage/index/membership.ts";
+import { wrongTypeMessage } from "../../../storage/index/violation-messages.ts";
+import type { SchemaDefinition } from "../../../storage/index.ts";
 import {
   type EdgeValue,
   type NodeValue,
   plainName,
   toStored,
-} from "../../../storage/values/index.js";
-import type { Entries } from "../../cypher/index.js";
-import { baseValue, entriesUnder, isCovered } from "./constrained-entities.js";
+} from "../../../storage/values/index.ts";
+import type { Entries } from "../../cypher/index.ts";
+import { baseValue, entriesUnder, isCovered } from "./constrained-entities.ts";
 
 /**
  * Checks a statement's writes against property type constraints, as the state machine does again at

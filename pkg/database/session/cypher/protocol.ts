@@ -1,13 +1,13 @@
-import type { Awaitable, JsonObject, JsonValue, Position } from "../../../base/index.js";
-import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
-import type { Operation, SchemaDefinition } from "../../../storage/index.js";
-import type { JsonFormat, PackStreamFormat } from "../../../storage/values/index.js";
-import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.js";
-import type { Conflict, UserInfo, UserRequest } from "../../service/index.js";
-import type { Listing, LockSet } from "../../txn/index.js";
-import type { DatabaseName, ServerInfo } from "./server-info.js";
-import type { SavedHolders } from "./unique-values.js";
-import type { SavedLocks } from "./write-locks.js";
+import type { Awaitable, JsonObject, JsonValue, Position } from "../../../base/index.ts";
+import type { CreationBatch } from "../../../storage/graph/creation-batch.ts";
+import type { Operation, SchemaDefinition } from "../../../storage/index.ts";
+import type { JsonFormat, PackStreamFormat } from "../../../storage/values/index.ts";
+import type { Counters, CypherError, Notice, PlanStep, SavedWriteSet } from "../../cypher/index.ts";
+import type { Conflict, UserInfo, UserRequest } from "../../service/index.ts";
+import type { Listing, LockSet } from "../../txn/index.ts";
+import type { DatabaseName, ServerInfo } from "./server-info.ts";
+import type { SavedHolders } from "./unique-values.ts";
+import type { SavedLocks } from "./write-locks.ts";
 
 /** The progress of a constraint whose index is built first. */
 export type Survey = "few-nodes" | "not-begun" | "filling" | "holds" | { readonly broken: string };

@@ -3,8 +3,8 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { QueryError } from "../index.js";
+} from "../../../../test/support/query-fixture.ts";
+import { QueryError } from "../index.ts";
 
 let room: QueryFixture;
 beforeEach(async () => {

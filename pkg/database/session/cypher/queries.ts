@@ -1,17 +1,17 @@
-import { type JsonObject, type Position, TransientMap } from "../../../base/index.js";
-import { type Bookmark, ReplicationError } from "../../../replication/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import { type Candidate, takeTurn } from "./inline/candidates.js";
-import { InlineRead } from "./inline/inline-read.js";
-import type { InlineRunner } from "./inline/inline-runner.js";
-import { KnownHistory } from "./known-history.js";
-import type { RowFormat, StatementText, TransactionStart } from "./protocol.js";
-import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.js";
-import { notSerializable, terminated } from "./refusals.js";
-import { RelationshipLoad } from "./relationship-load.js";
-import { StatementContexts } from "./statement-contexts.js";
-import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.js";
-import { denialOf, EMBEDDER } from "./transaction-lifetime.js";
+import { type JsonObject, type Position, TransientMap } from "../../../base/index.ts";
+import { type Bookmark, ReplicationError } from "../../../replication/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import { type Candidate, takeTurn } from "./inline/candidates.ts";
+import { InlineRead } from "./inline/inline-read.ts";
+import type { InlineRunner } from "./inline/inline-runner.ts";
+import { KnownHistory } from "./known-history.ts";
+import type { RowFormat, StatementText, TransactionStart } from "./protocol.ts";
+import type { CommittedResult, QueryTransaction, TransactionOptions } from "./query-transaction.ts";
+import { notSerializable, terminated } from "./refusals.ts";
+import { RelationshipLoad } from "./relationship-load.ts";
+import { StatementContexts } from "./statement-contexts.ts";
+import { OpenTransaction, type QueriesParts, type SharedState } from "./transaction.ts";
+import { denialOf, EMBEDDER } from "./transaction-lifetime.ts";
 
 /** An inline read returns before anything could cancel it. */
 const NEVER_CANCELED = new Int32Array(1);

@@ -1,12 +1,12 @@
 /** The interface of a Cypher transaction, as the front ends use it. */
 
-import type { JsonObject, Position } from "../../../base/index.js";
-import type { ReadLevel, ReplicationError } from "../../../replication/index.js";
-import type { WriteOptions } from "../../../replication/replicator.js";
-import type { Principal } from "../../service/index.js";
-import type { SessionClient, Viewer } from "../../txn/index.js";
-import type { DatabaseName } from "./databases.js";
-import type { Batch, RowFormat, StatementType, Summary } from "./protocol.js";
+import type { JsonObject, Position } from "../../../base/index.ts";
+import type { ReadLevel, ReplicationError } from "../../../replication/index.ts";
+import type { WriteOptions } from "../../../replication/replicator.ts";
+import type { Principal } from "../../service/index.ts";
+import type { SessionClient, Viewer } from "../../txn/index.ts";
+import type { DatabaseName } from "./databases.ts";
+import type { Batch, RowFormat, StatementType, Summary } from "./protocol.ts";
 
 export interface ConsistencyOptions {
   readonly level?: ReadLevel | undefined;

@@ -2,20 +2,20 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { type SeededRandom, seededRandom } from "../../../../test/support/index.js";
-import type { JsonValue } from "../../../base/index.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import { type SeededRandom, seededRandom } from "../../../../test/support/index.ts";
+import type { JsonValue } from "../../../base/index.ts";
 import {
   GraphSnapshots,
   LEVEL_NEWEST,
   type Operation,
   openSqliteStorage,
   type QuerySource,
-} from "../../../storage/index.js";
-import { ANY_TYPE, type KeyedGraph, type Links } from "../../../storage/keyed-graph.js";
-import { numericId, sortKey, toVector, VectorQuery } from "../../../storage/values/index.js";
-import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.js";
-import { ReadRecorder } from "./read-recorder.js";
+} from "../../../storage/index.ts";
+import { ANY_TYPE, type KeyedGraph, type Links } from "../../../storage/keyed-graph.ts";
+import { numericId, sortKey, toVector, VectorQuery } from "../../../storage/values/index.ts";
+import { GRAPH_PREDICATES, graphFootprint } from "../../txn/coordinator/graph-footprint.ts";
+import { ReadRecorder } from "./read-recorder.ts";
 
 const NODES = ["a", "b", "c", "d"];
 const EDGES = ["e", "f", "g"];

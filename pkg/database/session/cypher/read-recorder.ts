@@ -1,4 +1,4 @@
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
 import type {
   BackfillProgress,
   IndexStats,
@@ -8,11 +8,11 @@ import type {
   SourceEdge,
   SourceIndex,
   SourceNode,
-} from "../../../storage/graph-source.js";
-import type { KeyedGraph, SchemaDefinition } from "../../../storage/index.js";
-import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.js";
-import { QUERY_LIMITS } from "../limits.js";
-import { KeyedReadRecorder } from "./keyed-read-recorder.js";
+} from "../../../storage/graph-source.ts";
+import type { KeyedGraph, SchemaDefinition } from "../../../storage/index.ts";
+import { existenceKey, GRAPH_PREDICATES as P } from "../../txn/coordinator/graph-footprint.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import { KeyedReadRecorder } from "./keyed-read-recorder.ts";
 
 /**
  * Records the read set of a serializable transaction. If a write changes the result of a read, its

@@ -3,8 +3,8 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { systemClock } from "../../../runtime/node/index.js";
+} from "../../../../test/support/query-fixture.ts";
+import { systemClock } from "../../../runtime/node/index.ts";
 
 let fixture: QueryFixture;
 beforeAll(async () => {

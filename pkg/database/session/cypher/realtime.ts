@@ -1,5 +1,5 @@
-import type { Clock } from "../../../runtime/index.js";
-import type { StatementContext } from "./protocol.js";
+import type { Clock } from "../../../runtime/index.ts";
+import type { StatementContext } from "./protocol.ts";
 
 /** Distinct times that a statement remembers. A replay that needs more reads the clock again. */
 const READINGS_MAX = 10_000;

@@ -1,7 +1,7 @@
-import { ReplicationError } from "../../../replication/index.js";
-import { TransactionError } from "../../txn/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import { QueryError, RetryableError, transient } from "./error.js";
+import { ReplicationError } from "../../../replication/index.ts";
+import { TransactionError } from "../../txn/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import { QueryError, RetryableError, transient } from "./error.ts";
 
 export const TERMINATED = "Neo.ClientError.Transaction.TransactionTerminated";
 /** Drivers do not retry this code. A retry would repeat the writes that were committed. */

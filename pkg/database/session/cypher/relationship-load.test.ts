@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, expect, it, vi } from "vitest";
-import { VirtualTime } from "../../../../test/support/index.js";
+import { VirtualTime } from "../../../../test/support/index.ts";
 import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { readStore } from "../../../storage/sqlite/connection.js";
+} from "../../../../test/support/query-fixture.ts";
+import { readStore } from "../../../storage/sqlite/connection.ts";
 
 const ROWS = { kind: "json", jsonFormat: "readable" } as const;
 const MATCH = "UNWIND range(1, 300) AS i MATCH (a:A), (b:B)";

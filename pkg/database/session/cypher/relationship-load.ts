@@ -1,4 +1,4 @@
-import { type LogIndex, NO_POSITION, type Position } from "../../../base/index.js";
+import { type LogIndex, NO_POSITION, type Position } from "../../../base/index.ts";
 
 /** A load sends a few statements many times. Generated texts must not accumulate. */
 const STATEMENTS_MAX = 16;

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { begin, untilBlocked } from "../../../../test/support/query-clients.js";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
-import { NO_POSITION } from "../../../base/index.js";
-import { systemTimers } from "../../../runtime/node/index.js";
+import { begin, untilBlocked } from "../../../../test/support/query-clients.ts";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import { systemTimers } from "../../../runtime/node/index.ts";
 
 let db: QueryFixture;
 beforeEach(async () => {

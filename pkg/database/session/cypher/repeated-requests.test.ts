@@ -3,9 +3,9 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import type { JsonObject } from "../../../base/index.js";
-import type { RowFormat } from "../index.js";
+} from "../../../../test/support/query-fixture.ts";
+import type { JsonObject } from "../../../base/index.ts";
+import type { RowFormat } from "../index.ts";
 
 let room: QueryFixture;
 beforeEach(async () => {

@@ -1,5 +1,5 @@
 import { crc32 } from "node:zlib";
-import type { Batch, Shown, Summary } from "./protocol.js";
+import type { Batch, Shown, Summary } from "./protocol.ts";
 
 /** @returns up to `rowsMax` rows, and the rest if any; the summary stays with the last row */
 export function splitBatch(batch: Batch, rowsMax: number): readonly [Batch, Batch | undefined] {

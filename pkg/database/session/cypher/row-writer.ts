@@ -1,6 +1,6 @@
-import { Packer, toJson, type Value } from "../../../storage/values/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import type { RowFormat } from "./protocol.js";
+import { Packer, toJson, type Value } from "../../../storage/values/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import type { RowFormat } from "./protocol.ts";
 
 /** Encodes rows into a `Batch`. */
 export interface RowWriter {

@@ -1,8 +1,8 @@
 import { describe, expect, it, onTestFinished, vi } from "vitest";
-import { begin, untilBlocked } from "../../../../test/support/query-clients.js";
-import { openQueryFixture } from "../../../../test/support/query-fixture.js";
-import { systemTimers } from "../../../runtime/node/index.js";
-import { QUERY_LIMITS } from "../limits.js";
+import { begin, untilBlocked } from "../../../../test/support/query-clients.ts";
+import { openQueryFixture } from "../../../../test/support/query-fixture.ts";
+import { systemTimers } from "../../../runtime/node/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
 
 async function open(options?: Parameters<typeof openQueryFixture>[0]) {
   const db = await openQueryFixture(options);

@@ -1,17 +1,17 @@
 /** Checks constraints for a batch that is only a savepoint, and has no commit that would. */
 
-import { missingMessage } from "../../../storage/index/violation-messages.js";
-import type { SchemaDefinition } from "../../../storage/index.js";
+import { missingMessage } from "../../../storage/index/violation-messages.ts";
+import type { SchemaDefinition } from "../../../storage/index.ts";
 import {
   type EdgeValue,
   isUnescaped,
   type NodeValue,
   plainName,
-} from "../../../storage/values/index.js";
-import type { Entries, WriteSet } from "../../cypher/index.js";
-import { baseValue, entriesUnder, isCovered } from "./constrained-entities.js";
-import { findWrongType } from "./property-type-check.js";
-import { findDuplicate, type UniqueValue } from "./unique-values.js";
+} from "../../../storage/values/index.ts";
+import type { Entries, WriteSet } from "../../cypher/index.ts";
+import { baseValue, entriesUnder, isCovered } from "./constrained-entities.ts";
+import { findWrongType } from "./property-type-check.ts";
+import { findDuplicate, type UniqueValue } from "./unique-values.ts";
 
 /** @returns the message for the first violation among the writes since the savepoint */
 export function findViolationSince(

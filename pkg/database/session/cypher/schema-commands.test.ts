@@ -1,5 +1,5 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.js";
+import { openQueryFixture, type QueryFixture } from "../../../../test/support/query-fixture.ts";
 
 let fixture: QueryFixture;
 beforeEach(async () => {

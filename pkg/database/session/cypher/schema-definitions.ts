@@ -1,17 +1,17 @@
 /** Translates a parsed CREATE INDEX or CREATE CONSTRAINT into the definition that it asks for. */
 
-import { isSearchIndexType } from "../../../storage/index/index-config.js";
+import { isSearchIndexType } from "../../../storage/index/index-config.ts";
 import {
   canonicalPropertyType,
   PROPERTY_TYPES_TEXT,
-} from "../../../storage/index/property-types.js";
+} from "../../../storage/index/property-types.ts";
 import {
   FULLTEXT_NAMES_MAX,
   type SchemaDefinition,
-} from "../../../storage/index/schema-definition.js";
-import { storedName } from "../../../storage/values/index.js";
-import { CypherError, type SchemaCommand, type TypeName } from "../../cypher/index.js";
-import { indexConfigOf } from "./schema-options.js";
+} from "../../../storage/index/schema-definition.ts";
+import { storedName } from "../../../storage/values/index.ts";
+import { CypherError, type SchemaCommand, type TypeName } from "../../cypher/index.ts";
+import { indexConfigOf } from "./schema-options.ts";
 
 export type CreateIndex = Extract<SchemaCommand, { readonly kind: "create-index" }>;
 export type CreateConstraint = Extract<SchemaCommand, { readonly kind: "create-constraint" }>;

@@ -1,14 +1,14 @@
-import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.js";
-import type { Operation } from "../../../storage/index.js";
-import { CypherError, type SchemaCommand } from "../../cypher/index.js";
-import type { SchemaCounters } from "./protocol.js";
+import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.ts";
+import type { Operation } from "../../../storage/index.ts";
+import { CypherError, type SchemaCommand } from "../../cypher/index.ts";
+import type { SchemaCounters } from "./protocol.ts";
 import {
   type CreateConstraint,
   type CreateIndex,
   constraintDefinition,
   indexDefinition,
-} from "./schema-definitions.js";
-import { checkOptions } from "./schema-options.js";
+} from "./schema-definitions.ts";
+import { checkOptions } from "./schema-options.ts";
 import {
   createOperation,
   dropOperation,
@@ -16,7 +16,7 @@ import {
   isIneffective,
   rebuildOperations,
   type SchemaRule,
-} from "./schema-rules.js";
+} from "./schema-rules.ts";
 
 type Rules = readonly SchemaRule[];
 

@@ -10,11 +10,11 @@ import {
   type IndexConfig,
   isSearchIndexType,
   type SearchIndexType,
-} from "../../../storage/index/index-config.js";
-import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.js";
-import { Float, isList, isMap, type Value } from "../../../storage/values/index.js";
-import { isNumeric } from "../../../storage/values/numbers.js";
-import { CypherError } from "../../cypher/errors.js";
+} from "../../../storage/index/index-config.ts";
+import { hasEntries, type SchemaDefinition } from "../../../storage/index/schema-definition.ts";
+import { Float, isList, isMap, type Value } from "../../../storage/values/index.ts";
+import { isNumeric } from "../../../storage/values/numbers.ts";
+import { CypherError } from "../../cypher/errors.ts";
 
 /** By index type, with the current provider first. Neo4j 4's BTREE indexes are range indexes. */
 export const INDEX_PROVIDERS = {

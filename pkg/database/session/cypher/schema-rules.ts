@@ -1,11 +1,11 @@
-import type { QuerySource } from "../../../storage/graph-source.js";
+import type { QuerySource } from "../../../storage/graph-source.ts";
 import {
   labelsOf,
   type SchemaDefinition,
   toDefinition,
-} from "../../../storage/index/schema-definition.js";
-import type { Operation } from "../../../storage/index.js";
-import { isUnescaped, plainName, storedName } from "../../../storage/values/index.js";
+} from "../../../storage/index/schema-definition.ts";
+import type { Operation } from "../../../storage/index.ts";
+import { isUnescaped, plainName, storedName } from "../../../storage/values/index.ts";
 
 /** An index or constraint. Its `properties` are stored names. */
 export interface SchemaRule extends SchemaDefinition {

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import type { Random } from "../../../runtime/index.js";
+import type { Random } from "../../../runtime/index.ts";
 
 const SEED_WORDS = 9;
 /** Larger numbers are not small integers in V8, and convert to text many times more slowly. */

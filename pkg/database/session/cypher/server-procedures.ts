@@ -1,6 +1,6 @@
-import type { Value } from "../../../storage/values/index.js";
-import type { Catalog, Procedure } from "../../cypher/index.js";
-import { NEO4J_VERSION } from "./neo4j-version.js";
+import type { Value } from "../../../storage/values/index.ts";
+import type { Catalog, Procedure } from "../../cypher/index.ts";
+import { NEO4J_VERSION } from "./neo4j-version.ts";
 
 function describing(
   name: string,

@@ -1,5 +1,5 @@
-import { QueryError } from "./error.js";
-import type { Answer } from "./protocol.js";
+import { QueryError } from "./error.ts";
+import type { Answer } from "./protocol.ts";
 
 /** @throws QueryError for a query that was refused */
 export function settled<T>(answer: Answer<T>): T {

@@ -1,7 +1,7 @@
-import type { Clock, Random } from "../../../runtime/index.js";
-import { IdBlocks } from "./id-blocks.js";
-import type { StatementContext, StatementText } from "./protocol.js";
-import { newSeed } from "./seeded.js";
+import type { Clock, Random } from "../../../runtime/index.ts";
+import { IdBlocks } from "./id-blocks.ts";
+import type { StatementContext, StatementText } from "./protocol.ts";
+import { newSeed } from "./seeded.ts";
 
 /** Fixes the time, random numbers and generated ids of each statement, which its retries reuse. */
 export class StatementContexts {

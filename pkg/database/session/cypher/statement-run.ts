@@ -1,8 +1,8 @@
-import type { Clock } from "../../../runtime/index.js";
-import { CREATION_BATCH_MIN } from "../../../storage/graph/creation-batch.js";
-import type { GraphSnapshots, Operation } from "../../../storage/index.js";
-import type { SnapshotHolder } from "../../../storage/sqlite/connection-memory.js";
-import type { CompiledPlan, CreationColumns } from "../../cypher/index.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { CREATION_BATCH_MIN } from "../../../storage/graph/creation-batch.ts";
+import type { GraphSnapshots, Operation } from "../../../storage/index.ts";
+import type { SnapshotHolder } from "../../../storage/sqlite/connection-memory.ts";
+import type { CompiledPlan, CreationColumns } from "../../cypher/index.ts";
 import {
   CypherError,
   type Execution,
@@ -10,9 +10,9 @@ import {
   type PreparedQuery,
   type QueryContext,
   type SchemaCommand,
-} from "../../cypher/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import { RetainedMemory, sendingBytes } from "../retained-memory.js";
+} from "../../cypher/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import { RetainedMemory, sendingBytes } from "../retained-memory.ts";
 import {
   type Batch,
   type BatchFailure,
@@ -23,13 +23,13 @@ import {
   type StatementText,
   type StatementType,
   type Summary,
-} from "./protocol.js";
-import { NOTHING_SHOWN, showMore, splitBatch } from "./row-batches.js";
-import { type RowWriter, rowWriter } from "./row-writer.js";
-import { schemaCounters, schemaOperations } from "./schema-operations.js";
-import { schemaRules, withPending } from "./schema-rules.js";
-import type { StatementWait } from "./statement-wait.js";
-import type { Steps } from "./steps.js";
+} from "./protocol.ts";
+import { NOTHING_SHOWN, showMore, splitBatch } from "./row-batches.ts";
+import { type RowWriter, rowWriter } from "./row-writer.ts";
+import { schemaCounters, schemaOperations } from "./schema-operations.ts";
+import { schemaRules, withPending } from "./schema-rules.ts";
+import type { StatementWait } from "./statement-wait.ts";
+import type { Steps } from "./steps.ts";
 
 export type Statement = StatementText & StatementContext;
 

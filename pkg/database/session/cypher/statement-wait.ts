@@ -1,7 +1,7 @@
-import type { Clock } from "../../../runtime/index.js";
-import type { GraphSnapshots } from "../../../storage/index.js";
-import { CypherError } from "../../cypher/index.js";
-import { indexName, schemaRules } from "./schema-rules.js";
+import type { Clock } from "../../../runtime/index.ts";
+import type { GraphSnapshots } from "../../../storage/index.ts";
+import { CypherError } from "../../cypher/index.ts";
+import { indexName, schemaRules } from "./schema-rules.ts";
 
 /** How often a statement that waits checks again, in milliseconds. */
 const POLL_MS = 100;

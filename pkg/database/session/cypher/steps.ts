@@ -1,8 +1,8 @@
 // The published declarations need no `lib` setting of the application.
 /// <reference lib="es2024.promise" preserve="true" />
 
-import type { Awaitable } from "../../../base/index.js";
-import type { Timers } from "../../../runtime/index.js";
+import type { Awaitable } from "../../../base/index.ts";
+import type { Timers } from "../../../runtime/index.ts";
 
 /** A computation that yields a delay in milliseconds whenever it gives up the thread. */
 export type Steps<T> = Generator<number, T, void>;

@@ -1,10 +1,10 @@
-import { TransientMap } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
-import type { Arguments, Lease, Method, Result } from "../../../threads/index.js";
-import { TransactionError } from "../../txn/index.js";
-import type { QueryEngines, QueryPool } from "../query-pool.js";
-import { withTables } from "./parameter-tables.js";
-import type { QueryHost, TransactionStart } from "./protocol.js";
+import { TransientMap } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/index.ts";
+import type { Arguments, Lease, Method, Result } from "../../../threads/index.ts";
+import { TransactionError } from "../../txn/index.ts";
+import type { QueryEngines, QueryPool } from "../query-pool.ts";
+import { withTables } from "./parameter-tables.ts";
+import type { QueryHost, TransactionStart } from "./protocol.ts";
 
 type Engine = QueryEngines["cypher"];
 

@@ -1,11 +1,11 @@
-import { fromStored, parseStoredMap, type Value } from "../../../storage/values/index.js";
-import type { Catalog, CatalogRow, Notice } from "../../cypher/index.js";
+import { fromStored, parseStoredMap, type Value } from "../../../storage/values/index.ts";
+import type { Catalog, CatalogRow, Notice } from "../../cypher/index.ts";
 import {
   describeUnavailable,
   type ListedActivity,
   type Listing,
   nodeOfSession,
-} from "../../txn/index.js";
+} from "../../txn/index.ts";
 
 /**
  * SHOW TRANSACTIONS and TERMINATE TRANSACTIONS over a listing of the registry.

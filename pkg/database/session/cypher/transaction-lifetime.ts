@@ -1,16 +1,16 @@
-import type { Clock } from "../../../runtime/index.js";
-import { accessError, type ReplicationError } from "../../service/index.js";
-import type { CancelReason, Session, TransactionManager } from "../../txn/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import type { QueryError } from "./error.js";
-import type { QueryClient, TransactionOptions } from "./query-transaction.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { accessError, type ReplicationError } from "../../service/index.ts";
+import type { CancelReason, Session, TransactionManager } from "../../txn/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import type { QueryError } from "./error.ts";
+import type { QueryClient, TransactionOptions } from "./query-transaction.ts";
 import {
   idleTimedOut,
   statementTimedOut,
   terminated,
   terminatedByUser,
   transactionTimedOut,
-} from "./refusals.js";
+} from "./refusals.ts";
 
 export interface LifetimeDeps {
   readonly transactions: Pick<TransactionManager, "openSession">;

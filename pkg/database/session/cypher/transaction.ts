@@ -4,19 +4,19 @@ import {
   type LogIndex,
   NO_POSITION,
   type Position,
-} from "../../../base/index.js";
-import { GENERATED_PREFIX } from "../../../replication/attempt.js";
+} from "../../../base/index.ts";
+import { GENERATED_PREFIX } from "../../../replication/attempt.ts";
 import {
   type ReadLevel,
   type ReadOptions,
   type Receipt,
   ReplicationError,
-} from "../../../replication/index.js";
-import type { Random, Timers } from "../../../runtime/index.js";
-import { CLAIM_MARKER } from "../../../storage/apply/claim-marker.js";
-import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
-import { mayHaveFloats } from "../../../storage/graph/packed-operations.js";
-import type { Operation } from "../../../storage/index.js";
+} from "../../../replication/index.ts";
+import type { Random, Timers } from "../../../runtime/index.ts";
+import { CLAIM_MARKER } from "../../../storage/apply/claim-marker.ts";
+import type { CreationBatch } from "../../../storage/graph/creation-batch.ts";
+import { mayHaveFloats } from "../../../storage/graph/packed-operations.ts";
+import type { Operation } from "../../../storage/index.ts";
 import {
   type FindRequest,
   type PendingResolution,
@@ -24,26 +24,26 @@ import {
   rolesOf,
   type Service,
   type UserRequest,
-} from "../../service/index.js";
-import type { Execution, Transaction, TransactionManager } from "../../txn/index.js";
+} from "../../service/index.ts";
+import type { Execution, Transaction, TransactionManager } from "../../txn/index.ts";
 import {
   type CachedResult,
   encodeNote,
   statementFingerprint,
   toBatch,
   toCachedResult,
-} from "./cached-results.js";
-import { commitResolution, mixedResolution, prepareResolution } from "./conflict-resolution.js";
-import { ConstraintBuilds } from "./constraint-builds.js";
-import type { DatabaseHost, ServerInfo } from "./databases.js";
-import { QueryError } from "./error.js";
-import { execute, toBatchFailure } from "./execution.js";
-import { IdempotentRequest, reconcileDuplicate, type WriteNote } from "./idempotent-request.js";
-import type { InlineRunner } from "./inline/inline-runner.js";
-import { InlineTransaction } from "./inline/inline-transaction.js";
-import type { KnownHistory } from "./known-history.js";
-import { explainRefusal } from "./operation-refusals.js";
-import { afterCommit } from "./outcome.js";
+} from "./cached-results.ts";
+import { commitResolution, mixedResolution, prepareResolution } from "./conflict-resolution.ts";
+import { ConstraintBuilds } from "./constraint-builds.ts";
+import type { DatabaseHost, ServerInfo } from "./databases.ts";
+import { QueryError } from "./error.ts";
+import { execute, toBatchFailure } from "./execution.ts";
+import { IdempotentRequest, reconcileDuplicate, type WriteNote } from "./idempotent-request.ts";
+import type { InlineRunner } from "./inline/inline-runner.ts";
+import { InlineTransaction } from "./inline/inline-transaction.ts";
+import type { KnownHistory } from "./known-history.ts";
+import { explainRefusal } from "./operation-refusals.ts";
+import { afterCommit } from "./outcome.ts";
 import {
   type Batch,
   type BatchFailure,
@@ -60,13 +60,13 @@ import {
   type Summary,
   type TransactionStart,
   type WriteMode,
-} from "./protocol.js";
+} from "./protocol.ts";
 import type {
   CommittedResult,
   QueryResult,
   QueryTransaction,
   TransactionOptions,
-} from "./query-transaction.js";
+} from "./query-transaction.ts";
 import {
   batchesUnfinished,
   hasEnded,
@@ -77,13 +77,13 @@ import {
   terminated,
   toQueryError,
   violationBehind,
-} from "./refusals.js";
-import type { RelationshipLoad } from "./relationship-load.js";
-import { ClientRows } from "./row-batches.js";
-import { settled } from "./settled.js";
-import type { StatementContexts } from "./statement-contexts.js";
-import { denialOf, type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.js";
-import { mixedTransaction, UserChanges } from "./user-changes.js";
+} from "./refusals.ts";
+import type { RelationshipLoad } from "./relationship-load.ts";
+import { ClientRows } from "./row-batches.ts";
+import { settled } from "./settled.ts";
+import type { StatementContexts } from "./statement-contexts.ts";
+import { denialOf, type LifetimeDeps, TransactionLifetime } from "./transaction-lifetime.ts";
+import { mixedTransaction, UserChanges } from "./user-changes.ts";
 
 export interface QueriesParts extends LifetimeDeps {
   readonly host: QueryHost;

@@ -5,10 +5,10 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { silentLogger } from "../../../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import { openQueries } from "../index.js";
+} from "../../../../test/support/query-fixture.ts";
+import { silentLogger } from "../../../runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.ts";
+import { openQueries } from "../index.ts";
 
 let room: QueryFixture;
 beforeEach(async () => {

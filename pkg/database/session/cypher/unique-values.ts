@@ -1,15 +1,15 @@
-import { valueKey } from "../../../storage/canonical.js";
-import { duplicateMessage } from "../../../storage/index/violation-messages.js";
-import type { QuerySource, SchemaDefinition } from "../../../storage/index.js";
+import { valueKey } from "../../../storage/canonical.ts";
+import { duplicateMessage } from "../../../storage/index/violation-messages.ts";
+import type { QuerySource, SchemaDefinition } from "../../../storage/index.ts";
 import {
   type EdgeValue,
   type NodeValue,
   plainName,
   toStored,
   type Value,
-} from "../../../storage/values/index.js";
-import type { Entries } from "../../cypher/index.js";
-import { baseValue, entriesUnder, isCovered } from "./constrained-entities.js";
+} from "../../../storage/values/index.ts";
+import type { Entries } from "../../cypher/index.ts";
+import { baseValue, entriesUnder, isCovered } from "./constrained-entities.ts";
 
 /** An entity's values under a unique or key constraint. */
 export interface UniqueValue {

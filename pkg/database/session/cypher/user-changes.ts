@@ -1,8 +1,8 @@
-import type { Position } from "../../../base/index.js";
-import type { Service, UserInfo, UserRequest, UserTransaction } from "../../service/index.js";
-import { QueryError } from "./error.js";
-import { NO_SUMMARY, type Summary } from "./protocol.js";
-import type { QueryResult, TransactionOptions } from "./query-transaction.js";
+import type { Position } from "../../../base/index.ts";
+import type { Service, UserInfo, UserRequest, UserTransaction } from "../../service/index.ts";
+import { QueryError } from "./error.ts";
+import { NO_SUMMARY, type Summary } from "./protocol.ts";
+import type { QueryResult, TransactionOptions } from "./query-transaction.ts";
 
 /** The user commands of one Cypher transaction. They take effect together, at its commit. */
 export class UserChanges {

@@ -1,16 +1,16 @@
 /** Cypher's commands about users. The host parses them; the client's thread executes them. */
 
-import type { JsonObject } from "../../../base/index.js";
-import { USER_ROLES } from "../../../base/user-roles.js";
-import { fromStoredMap, typeName } from "../../../storage/values/index.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { USER_ROLES } from "../../../base/user-roles.ts";
+import { fromStoredMap, typeName } from "../../../storage/values/index.ts";
 import {
   type Catalog,
   type CatalogRow,
   CypherError,
   type UserArgument,
   type UserCommand,
-} from "../../cypher/index.js";
-import type { UserInfo, UserRequest } from "../../service/index.js";
+} from "../../cypher/index.ts";
+import type { UserInfo, UserRequest } from "../../service/index.ts";
 
 /** @throws CypherError if a parameter is missing or not a string */
 export function toUserRequest(command: UserCommand, stored: JsonObject): UserRequest {

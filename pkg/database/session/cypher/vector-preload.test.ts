@@ -1,23 +1,23 @@
 import { afterEach, beforeEach, expect, it, onTestFinished, vi } from "vitest";
-import { seededRandom, VirtualTime } from "../../../../test/support/index.js";
+import { seededRandom, VirtualTime } from "../../../../test/support/index.ts";
 import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
-import { randomVector, referenceSearch } from "../../../../test/support/vector-model.js";
-import { byteBudget, ledgerBytes } from "../../../base/index.js";
-import { type Logger, silentLogger } from "../../../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.js";
-import { GraphSnapshots } from "../../../storage/index.js";
-import { openConnection } from "../../../storage/sqlite/connection.js";
-import { KeyedNodes } from "../../../storage/sqlite/graph/keyed-records.js";
-import { toVector, VectorQuery } from "../../../storage/values/index.js";
-import { WorkerPool } from "../../../threads/index.js";
-import { createSharedBudgets } from "../memory-budgets.js";
-import type { QueryPool } from "../query-pool.js";
-import { openQueries } from "./open-queries.js";
-import { preloadVectors, vectorIndexes } from "./vector-preload.js";
+} from "../../../../test/support/query-fixture.ts";
+import { randomVector, referenceSearch } from "../../../../test/support/vector-model.ts";
+import { byteBudget, ledgerBytes } from "../../../base/index.ts";
+import { type Logger, silentLogger } from "../../../runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../runtime/node/index.ts";
+import { GraphSnapshots } from "../../../storage/index.ts";
+import { openConnection } from "../../../storage/sqlite/connection.ts";
+import { KeyedNodes } from "../../../storage/sqlite/graph/keyed-records.ts";
+import { toVector, VectorQuery } from "../../../storage/values/index.ts";
+import { WorkerPool } from "../../../threads/index.ts";
+import { createSharedBudgets } from "../memory-budgets.ts";
+import type { QueryPool } from "../query-pool.ts";
+import { openQueries } from "./open-queries.ts";
+import { preloadVectors, vectorIndexes } from "./vector-preload.ts";
 
 const random = seededRandom("preload");
 const vectors = Array.from({ length: 100 }, () => randomVector(random, 100));

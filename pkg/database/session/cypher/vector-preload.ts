@@ -1,12 +1,12 @@
 /** Loads the vectors of all vector indexes into the read cache after a start. */
 
-import type { Timers } from "../../../runtime/index.js";
-import type { Key } from "../../../storage/keyed-graph.js";
+import type { Timers } from "../../../runtime/index.ts";
+import type { Key } from "../../../storage/keyed-graph.ts";
 import {
   type GraphSnapshot,
   GraphSnapshots,
-} from "../../../storage/sqlite/graph/graph-snapshots.js";
-import { toVector, type Vector, VectorQuery } from "../../../storage/values/index.js";
+} from "../../../storage/sqlite/graph/graph-snapshots.ts";
+import { toVector, type Vector, VectorQuery } from "../../../storage/values/index.ts";
 
 /** A thread evicts only its own pages, so unused preloaded vectors must leave room for others. */
 const CACHE_SHARE = 3 / 4;

@@ -1,17 +1,17 @@
 import { afterEach, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
+import { seededRandom } from "../../../../test/support/index.ts";
 import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../test/support/query-fixture.js";
+} from "../../../../test/support/query-fixture.ts";
 import {
   randomProperty,
   randomVector,
   referenceSearch,
-} from "../../../../test/support/vector-model.js";
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { KeyedNodes } from "../../../storage/sqlite/graph/keyed-records.js";
+} from "../../../../test/support/vector-model.ts";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { KeyedNodes } from "../../../storage/sqlite/graph/keyed-records.ts";
 
 let db: QueryFixture;
 beforeEach(async () => {

@@ -1,4 +1,4 @@
-import { readViolation } from "../../../replication/stored-texts.js";
+import { readViolation } from "../../../replication/stored-texts.ts";
 
 /**
  * Puts Neo4j's sentence before the message of a `CONSTRAINT_VIOLATED` error. Object mappers tell the

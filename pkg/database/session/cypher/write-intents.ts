@@ -1,6 +1,6 @@
-import type { Operation, Properties, WriteIntent } from "../../../storage/index.js";
-import { storedName, storedText, toStored, type ValueMap } from "../../../storage/values/index.js";
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
+import type { Operation, Properties, WriteIntent } from "../../../storage/index.ts";
+import { storedName, storedText, toStored, type ValueMap } from "../../../storage/values/index.ts";
+import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.ts";
 
 type Entry = NodeEntry | EdgeEntry;
 

@@ -1,19 +1,19 @@
 import { hash } from "node:crypto";
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
-import type { SchemaDefinition } from "../../../storage/index.js";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
+import type { SchemaDefinition } from "../../../storage/index.ts";
 import {
   type EdgeValue,
   NodeValue,
   plainName,
   toStored,
   type Value,
-} from "../../../storage/values/index.js";
-import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.js";
-import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
-import type { LockMode, LockSet } from "../../txn/index.js";
-import { packKeys } from "../../txn/locks/lock-modes.js";
-import { baseValue } from "./constrained-entities.js";
-import { normalized, uniqueValue } from "./unique-values.js";
+} from "../../../storage/values/index.ts";
+import type { EdgeEntry, Entries, NodeEntry } from "../../cypher/index.ts";
+import { existenceKey, GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.ts";
+import type { LockMode, LockSet } from "../../txn/index.ts";
+import { packKeys } from "../../txn/locks/lock-modes.ts";
+import { baseValue } from "./constrained-entities.ts";
+import { normalized, uniqueValue } from "./unique-values.ts";
 
 type AddLock = (mode: LockMode, key: string) => void;
 

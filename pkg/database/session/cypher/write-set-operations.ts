@@ -1,19 +1,19 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.ts";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
 import {
   CREATION_BATCH_MIN,
   type CreationBatch,
   encodeCreations,
-} from "../../../storage/graph/creation-batch.js";
-import { ABSENT, isCreation } from "../../../storage/graph/creations.js";
-import { mayHaveFloats } from "../../../storage/graph/packed-operations.js";
-import { validateOperations } from "../../../storage/graph/validate.js";
-import type { Operation, Precondition } from "../../../storage/index.js";
-import { type EdgeValue, type NodeValue, toStoredMap } from "../../../storage/values/index.js";
-import type { WriteSet } from "../../cypher/index.js";
-import type { WriteMode } from "./protocol.js";
-import { withIntent } from "./write-intents.js";
+} from "../../../storage/graph/creation-batch.ts";
+import { ABSENT, isCreation } from "../../../storage/graph/creations.ts";
+import { mayHaveFloats } from "../../../storage/graph/packed-operations.ts";
+import { validateOperations } from "../../../storage/graph/validate.ts";
+import type { Operation, Precondition } from "../../../storage/index.ts";
+import { type EdgeValue, type NodeValue, toStoredMap } from "../../../storage/values/index.ts";
+import type { WriteSet } from "../../cypher/index.ts";
+import type { WriteMode } from "./protocol.ts";
+import { withIntent } from "./write-intents.ts";
 
 type Guard = { readonly if?: Precondition };
 

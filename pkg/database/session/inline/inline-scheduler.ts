@@ -1,8 +1,8 @@
-import { NO_POSITION } from "../../../base/index.js";
-import type { Clock, Timers } from "../../../runtime/index.js";
-import type { SqliteStorage } from "../../../storage/index.js";
-import { QUERY_LIMITS } from "../limits.js";
-import type { StatementProfile } from "./statement-profile.js";
+import { NO_POSITION } from "../../../base/index.ts";
+import type { Clock, Timers } from "../../../runtime/index.ts";
+import type { SqliteStorage } from "../../../storage/index.ts";
+import { QUERY_LIMITS } from "../limits.ts";
+import type { StatementProfile } from "./statement-profile.ts";
 
 export interface InlineSchedulerDeps {
   readonly clock: Clock;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { INLINE_LIMITS } from "./limits.js";
-import { StatementProfile } from "./statement-profile.js";
+import { INLINE_LIMITS } from "./limits.ts";
+import { StatementProfile } from "./statement-profile.ts";
 
 const SLOW_MS = 2 * INLINE_LIMITS.msMax;
 

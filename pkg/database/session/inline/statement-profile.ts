@@ -1,4 +1,4 @@
-import { INLINE_LIMITS } from "./limits.js";
+import { INLINE_LIMITS } from "./limits.ts";
 
 const SLOW_RUNS_MAX = 5;
 const SKIPS_MIN = 8;

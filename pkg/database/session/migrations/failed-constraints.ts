@@ -1,9 +1,9 @@
-import { ReplicationError } from "../../../replication/index.js";
-import type { CreationBatch } from "../../../storage/graph/creation-batch.js";
-import type { CreationShape } from "../../../storage/graph/creations.js";
-import type { Operation } from "../../../storage/index.js";
-import { plainName, storedName } from "../../../storage/values/index.js";
-import type { SchemaRule } from "../cypher/schema-rules.js";
+import { ReplicationError } from "../../../replication/index.ts";
+import type { CreationBatch } from "../../../storage/graph/creation-batch.ts";
+import type { CreationShape } from "../../../storage/graph/creations.ts";
+import type { Operation } from "../../../storage/index.ts";
+import { plainName, storedName } from "../../../storage/values/index.ts";
+import type { SchemaRule } from "../cypher/schema-rules.ts";
 
 type Writes = readonly Operation[] | CreationBatch;
 

@@ -1,9 +1,9 @@
-import { messageOf } from "../../../base/message-of.js";
-import type { Cancel, RuntimeDeps } from "../../../runtime/index.js";
-import type { ConversionStep } from "../../sql/index.js";
-import type { SqlStatement } from "../sql/protocol.js";
-import type { SqlClient } from "../sql/session-context.js";
-import type { SqlSession } from "../sql/sql-session.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { Cancel, RuntimeDeps } from "../../../runtime/index.ts";
+import type { ConversionStep } from "../../sql/index.ts";
+import type { SqlStatement } from "../sql/protocol.ts";
+import type { SqlClient } from "../sql/session-context.ts";
+import type { SqlSession } from "../sql/sql-session.ts";
 
 export interface NumericConversionDeps extends RuntimeDeps {
   /** Whether this node leads, and has a table to convert. */

@@ -1,15 +1,15 @@
-import type { Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
-import { delay, type Logger, type Timers } from "../../../runtime/index.js";
-import type { Operation } from "../../../storage/index.js";
-import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.js";
+import type { Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/index.ts";
+import { delay, type Logger, type Timers } from "../../../runtime/index.ts";
+import type { Operation } from "../../../storage/index.ts";
+import { GraphSnapshots } from "../../../storage/sqlite/graph/graph-snapshots.ts";
 import {
   isIneffective,
   rebuildOperations,
   type SchemaRule,
   schemaRules,
-} from "../cypher/schema-rules.js";
-import { guardConstraints } from "./failed-constraints.js";
+} from "../cypher/schema-rules.ts";
+import { guardConstraints } from "./failed-constraints.ts";
 
 const RETRY_MS = 200;
 

@@ -4,7 +4,7 @@ import {
   type PreparedDml,
   type PreparedQuery,
   type VersionedTable,
-} from "../../sql/index.js";
+} from "../../sql/index.ts";
 
 type Select = Extract<Command, { readonly kind: "select" }>["select"];
 type Expression = NonNullable<Select["limit"]>;

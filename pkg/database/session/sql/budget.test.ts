@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { byteBudget } from "../../../base/index.js";
-import { planMemory } from "../../../base/memory-plan.js";
-import { createSharedBudgets, openBudgets } from "../memory-budgets.js";
-import { ResourceGuard } from "./resource-guard.js";
+import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { byteBudget } from "../../../base/index.ts";
+import { planMemory } from "../../../base/memory-plan.ts";
+import { createSharedBudgets, openBudgets } from "../memory-budgets.ts";
+import { ResourceGuard } from "./resource-guard.ts";
 
 const MIB = 1024 * 1024;
 const state = { nowMs: 0, isUnderPressure: false, fileBytes: 0, writtenBytes: 0 };

@@ -1,6 +1,6 @@
-import type { ActivityRow, Cell, SessionCall } from "../../sql/index.js";
-import { ExecutionInterrupted } from "./errors.js";
-import type { RecordedCalls } from "./protocol.js";
+import type { ActivityRow, Cell, SessionCall } from "../../sql/index.ts";
+import { ExecutionInterrupted } from "./errors.ts";
+import type { RecordedCalls } from "./protocol.ts";
 
 /** Equal calls have equal names. */
 export const callName = (call: SessionCall): string => JSON.stringify(call);

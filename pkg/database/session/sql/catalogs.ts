@@ -1,5 +1,5 @@
-import type { Clock } from "../../../runtime/index.js";
-import type { SqlReader } from "../../../storage/index.js";
+import type { Clock } from "../../../runtime/index.ts";
+import type { SqlReader } from "../../../storage/index.ts";
 import {
   Catalog,
   decodeDefinition,
@@ -10,8 +10,8 @@ import {
   tableRelation,
   type VersionedTable,
   viewRelation,
-} from "../../sql/index.js";
-import { ColumnsOfGraph } from "./columns-of-graph.js";
+} from "../../sql/index.ts";
+import { ColumnsOfGraph } from "./columns-of-graph.ts";
 
 /** Names and types of one state, as one transaction sees them. */
 export interface KnownCatalog {

@@ -1,5 +1,5 @@
-import { type Cell, type functionLibrary, SqlError } from "../../sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
+import { type Cell, type functionLibrary, SqlError } from "../../sql/index.ts";
+import { rowKey } from "../../txn/coordinator/row-footprint.ts";
 
 export interface ChosenRow {
   readonly space: string;

@@ -1,4 +1,4 @@
-import type { Catalog } from "../../sql/index.js";
+import type { Catalog } from "../../sql/index.ts";
 
 /** The catalogs that have a row for each column. */
 const COLUMN_CATALOGS = /^(pg_attribute|columns|column_udt_usage|element_types)$/;

@@ -1,6 +1,6 @@
-import type { Clock } from "../../../runtime/index.js";
-import { collectIfTight } from "../../../runtime/node/garbage-collection.js";
-import type { SqlReader } from "../../../storage/index.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { collectIfTight } from "../../../runtime/node/garbage-collection.ts";
+import type { SqlReader } from "../../../storage/index.ts";
 import {
   type ColumnTooNarrow,
   LabelSchema,
@@ -8,10 +8,10 @@ import {
   propertyTypesOf,
   SqlError,
   type UnknownColumn,
-} from "../../sql/index.js";
-import type { ColumnDemand } from "./column-demand.js";
-import { type SurveyedGraph, survey } from "./label-survey.js";
-import { SQL_LIMITS } from "./limits.js";
+} from "../../sql/index.ts";
+import type { ColumnDemand } from "./column-demand.ts";
+import { type SurveyedGraph, survey } from "./label-survey.ts";
+import { SQL_LIMITS } from "./limits.ts";
 
 type GraphSamples = Pick<SqlReader, "sample"> & SurveyedGraph;
 

@@ -1,9 +1,9 @@
-import type { ByteBudget } from "../../../base/index.js";
-import type { SqlRows } from "../../../storage/index.js";
-import type { RowEncoder } from "../../sql/index.js";
-import { RetainedMemory, sendingBytes } from "../retained-memory.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { SqlBatch } from "./protocol.js";
+import type { ByteBudget } from "../../../base/index.ts";
+import type { SqlRows } from "../../../storage/index.ts";
+import type { RowEncoder } from "../../sql/index.ts";
+import { RetainedMemory, sendingBytes } from "../retained-memory.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { SqlBatch } from "./protocol.ts";
 
 /** The result rows of a statement, as protocol messages. */
 export class Cursor {

@@ -1,19 +1,21 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import { SqlError } from "../../sql/index.js";
-import { CANCEL, TransactionError } from "../../txn/errors.js";
-import type { Drawn, SqlAnswer, SqlFailure, SqlNeed } from "./protocol.js";
-import { fromSqliteError } from "./sqlite-failures.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { SqlError } from "../../sql/index.ts";
+import { CANCEL, TransactionError } from "../../txn/errors.ts";
+import type { Drawn, SqlAnswer, SqlFailure, SqlNeed } from "./protocol.ts";
+import { fromSqliteError } from "./sqlite-failures.ts";
 
 const RETRY_HINT = "the transaction was not committed; run it again";
 
 /** Abandons an execution on a worker, so that the session can meet the need. */
 export class ExecutionInterrupted extends Error {
+  need: SqlNeed;
   override readonly name = "ExecutionInterrupted";
   /** The sequence values that the next execution reuses. */
   drawn: Drawn = {};
 
-  constructor(public need: SqlNeed) {
+  constructor(need: SqlNeed) {
     super(`the statement needs its session: ${need.kind}`);
+    this.need = need;
   }
 }
 

@@ -1,10 +1,10 @@
-import { type DdlCommand, dataRows } from "../../sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
-import { toFailure } from "./errors.js";
-import { bind, type Plan, type PlanCache } from "./plan-cache.js";
-import type { BufferedWrites, SqlWriting, WriteRequest } from "./protocol.js";
-import { readKeysOf } from "./read-keys.js";
-import { stepsOf, withChosen } from "./row-steps.js";
+import { type DdlCommand, dataRows } from "../../sql/index.ts";
+import { rowKey } from "../../txn/coordinator/row-footprint.ts";
+import { toFailure } from "./errors.ts";
+import { bind, type Plan, type PlanCache } from "./plan-cache.ts";
+import type { BufferedWrites, SqlWriting, WriteRequest } from "./protocol.ts";
+import { readKeysOf } from "./read-keys.ts";
+import { stepsOf, withChosen } from "./row-steps.ts";
 import {
   type NewName,
   NO_CHANGES,
@@ -14,10 +14,10 @@ import {
   runDefining,
   runWriting,
   type Writing,
-} from "./run-writing.js";
-import { noWaitLocks, statementLocks } from "./statement-locks.js";
-import { isDml } from "./statements.js";
-import type { View, WriteEffects } from "./view.js";
+} from "./run-writing.ts";
+import { noWaitLocks, statementLocks } from "./statement-locks.ts";
+import { isDml } from "./statements.ts";
+import type { View, WriteEffects } from "./view.ts";
 
 export interface WriteContext {
   readonly view: View;

@@ -1,6 +1,6 @@
 /** The SQL sessions of `pkg/database/session`. Importing a value from here loads the SQL engine. */
 
-export { SqlError, type SqlErrorDetails } from "../../sql/errors.js";
+export { SqlError, type SqlErrorDetails } from "../../sql/errors.ts";
 export {
   canonicalSetting,
   type Encoding,
@@ -10,11 +10,11 @@ export {
   READ_CONSISTENCY,
   type TIMEOUTS,
   UTF8,
-} from "../../sql/index.js";
-export { SQL_LIMITS } from "./limits.js";
-export type { NoticeListener, SqlNotice } from "./notice-feed.js";
-export type { Rows as SqlRows } from "./open-results.js";
-export { type OpenSqlParts, openSql, type Sql } from "./open-sql.js";
+} from "../../sql/index.ts";
+export { SQL_LIMITS } from "./limits.ts";
+export type { NoticeListener, SqlNotice } from "./notice-feed.ts";
+export type { Rows as SqlRows } from "./open-results.ts";
+export { type OpenSqlParts, openSql, type Sql } from "./open-sql.ts";
 export type {
   SettingChange,
   SqlAction,
@@ -22,11 +22,11 @@ export type {
   SqlBatch,
   SqlColumn,
   SqlStatement,
-} from "./protocol.js";
+} from "./protocol.ts";
 export type {
   ParsedText,
   SqlClient,
   SqlWarning,
   StatementSettings,
-} from "./session-context.js";
-export type { SqlSession } from "./sql-session.js";
+} from "./session-context.ts";
+export type { SqlSession } from "./sql-session.ts";

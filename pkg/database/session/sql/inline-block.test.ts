@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { afterAll, beforeAll, beforeEach, expect, it, vi } from "vitest";
-import { openAuthenticated } from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { StatementProfile } from "../inline/statement-profile.js";
+import { openAuthenticated } from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { StatementProfile } from "../inline/statement-profile.ts";
 
 let subject: SqlFixture;
 /** Runs every statement on a worker. */

@@ -1,9 +1,9 @@
-import type { Clock, Random, Timers } from "../../../runtime/index.js";
-import { InlineScheduler } from "../inline/inline-scheduler.js";
-import { INLINE_LIMITS } from "../inline/limits.js";
-import { ExecutionInterrupted } from "./errors.js";
-import type { OpenRequest, SqlAnswer, SqlBegun, SqlWriting, WriteRequest } from "./protocol.js";
-import { SqlHost } from "./sql-host.js";
+import type { Clock, Random, Timers } from "../../../runtime/index.ts";
+import { InlineScheduler } from "../inline/inline-scheduler.ts";
+import { INLINE_LIMITS } from "../inline/limits.ts";
+import { ExecutionInterrupted } from "./errors.ts";
+import type { OpenRequest, SqlAnswer, SqlBegun, SqlWriting, WriteRequest } from "./protocol.ts";
+import { SqlHost } from "./sql-host.ts";
 
 export interface InlineHostDeps {
   readonly path: string;

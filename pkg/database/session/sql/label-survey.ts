@@ -1,8 +1,8 @@
 /** Finds every property of a label: by one scan, and from then on in the change stream. */
-import type { JsonObject, Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { SqlReader } from "../../../storage/index.js";
-import { type LabelSchema, propertyTypesOf } from "../../sql/index.js";
+import type { JsonObject, Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { SqlReader } from "../../../storage/index.ts";
+import { type LabelSchema, propertyTypesOf } from "../../sql/index.ts";
 
 export type SurveyedGraph = Pick<SqlReader, "source" | "position" | "outlines" | "changesAfter">;
 

@@ -1,6 +1,6 @@
 import { afterAll, afterEach, beforeAll, beforeEach, describe, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { type Client, openClient } from "../../../../test/support/sql/transcript.js";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { type Client, openClient } from "../../../../test/support/sql/transcript.ts";
 
 let fixture: SqlFixture;
 let one: Client;

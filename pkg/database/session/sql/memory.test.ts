@@ -1,6 +1,6 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { byteBudget } from "../../../base/index.js";
+import { openSqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { byteBudget } from "../../../base/index.ts";
 
 const MIB = 1024 * 1024;
 const total = byteBudget(8 * MIB);

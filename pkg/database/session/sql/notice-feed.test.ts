@@ -1,11 +1,11 @@
 import { expect, it } from "vitest";
-import { settle, VirtualTime } from "../../../../test/support/index.js";
-import { createTestService } from "../../../../test/support/service.js";
-import { systemRandom } from "../../../runtime/node/index.js";
-import { encodeOperations } from "../../../storage/index.js";
-import type { Health } from "../../service/index.js";
-import { SQL_LIMITS } from "./limits.js";
-import { NoticeFeed } from "./notice-feed.js";
+import { settle, VirtualTime } from "../../../../test/support/index.ts";
+import { createTestService } from "../../../../test/support/service.ts";
+import { systemRandom } from "../../../runtime/node/index.ts";
+import { encodeOperations } from "../../../storage/index.ts";
+import type { Health } from "../../service/index.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import { NoticeFeed } from "./notice-feed.ts";
 
 const CHANNELS = new Set(["x"]);
 const notice = (payload: string) => ({ channel: "x", payload, processId: 1 });

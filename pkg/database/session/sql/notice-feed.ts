@@ -1,9 +1,9 @@
-import { isError } from "../../../base/built-ins.js";
-import type { Position } from "../../../base/index.js";
-import type { NotificationEffect } from "../../../storage/graph/graph.js";
-import type { Change } from "../../../storage/index.js";
-import type { Health, Service } from "../../service/index.js";
-import { SQL_LIMITS } from "./limits.js";
+import { isError } from "../../../base/built-ins.ts";
+import type { Position } from "../../../base/index.ts";
+import type { NotificationEffect } from "../../../storage/graph/graph.ts";
+import type { Change } from "../../../storage/index.ts";
+import type { Health, Service } from "../../service/index.ts";
+import { SQL_LIMITS } from "./limits.ts";
 
 /** What NOTIFY has sent, through any node. */
 export type SqlNotice = Omit<NotificationEffect, "kind">;

@@ -1,7 +1,7 @@
 import { hash } from "node:crypto";
-import type { UncommittedRow } from "../../../storage/index.js";
-import { NOTIFICATION_KEYSPACE } from "../../../storage/tables/row-store.js";
-import { SqlError } from "../../sql/index.js";
+import type { UncommittedRow } from "../../../storage/index.ts";
+import { NOTIFICATION_KEYSPACE } from "../../../storage/tables/row-store.ts";
+import { SqlError } from "../../sql/index.ts";
 
 const CHANNEL_BYTES_MAX = 63;
 const PAYLOAD_BYTES_MAX = 7_999;

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { ExecutionInterrupted } from "./errors.js";
-import { NumberSupply, Numbers, readSequence } from "./numbers.js";
-import type { Drawn, SharedNumbers } from "./protocol.js";
+import { ExecutionInterrupted } from "./errors.ts";
+import { NumberSupply, Numbers, readSequence } from "./numbers.ts";
+import type { Drawn, SharedNumbers } from "./protocol.ts";
 
 const counter = { key: "s", first: 1n, step: 1n };
 

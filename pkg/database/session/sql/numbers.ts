@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import type { RowCommand, RowOverlay } from "../../../storage/index.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { RowCommand, RowOverlay } from "../../../storage/index.ts";
 import {
   type Counter,
   type CounterState,
@@ -8,9 +8,9 @@ import {
   RETIRED_POSITION,
   SEQUENCES,
   SqlError,
-} from "../../sql/index.js";
-import { ExecutionInterrupted } from "./errors.js";
-import type { Drawn, SequenceNeed, SharedNumbers } from "./protocol.js";
+} from "../../sql/index.ts";
+import { ExecutionInterrupted } from "./errors.ts";
+import type { Drawn, SequenceNeed, SharedNumbers } from "./protocol.ts";
 
 /** The slots of a block: its next value, its end, and the generation in which it was reserved. */
 const [NEXT, END, GENERATION] = [0, 1, 2];

@@ -1,7 +1,7 @@
-import { unwrap } from "./errors.js";
-import type { SqlBatch } from "./protocol.js";
-import { readyRows } from "./ready-rows.js";
-import type { SqlPlace } from "./sql-threads.js";
+import { unwrap } from "./errors.ts";
+import type { SqlBatch } from "./protocol.ts";
+import { readyRows } from "./ready-rows.ts";
+import type { SqlPlace } from "./sql-threads.ts";
 
 /** The rows of a result, as protocol messages. */
 export interface Rows {

@@ -1,20 +1,20 @@
-import type { ReadLevel, Replicator } from "../../../replication/index.js";
-import type { RuntimeDeps } from "../../../runtime/index.js";
-import { systemRandom } from "../../../runtime/node/random.js";
-import type { SqliteStorage } from "../../../storage/index.js";
-import type { Service } from "../../service/index.js";
-import type { TransactionManager } from "../../txn/index.js";
-import { CALLER_SLOT, openBudgets, type SharedBudgets } from "../memory-budgets.js";
-import { NumericConversion } from "../migrations/numeric-conversion.js";
-import type { QueryPool } from "../query-pool.js";
-import { unwrap } from "./errors.js";
-import { InlineHost } from "./inline-host.js";
-import { NoticeFeed, type NoticeSource } from "./notice-feed.js";
-import { NumberSupply } from "./numbers.js";
-import type { SqlClient, SqlSessionDeps } from "./session-context.js";
-import { SqlSession } from "./sql-session.js";
-import type { SqlThreads } from "./sql-threads.js";
-import { StatementCache } from "./statements.js";
+import type { ReadLevel, Replicator } from "../../../replication/index.ts";
+import type { RuntimeDeps } from "../../../runtime/index.ts";
+import { systemRandom } from "../../../runtime/node/random.ts";
+import type { SqliteStorage } from "../../../storage/index.ts";
+import type { Service } from "../../service/index.ts";
+import type { TransactionManager } from "../../txn/index.ts";
+import { CALLER_SLOT, openBudgets, type SharedBudgets } from "../memory-budgets.ts";
+import { NumericConversion } from "../migrations/numeric-conversion.ts";
+import type { QueryPool } from "../query-pool.ts";
+import { unwrap } from "./errors.ts";
+import { InlineHost } from "./inline-host.ts";
+import { NoticeFeed, type NoticeSource } from "./notice-feed.ts";
+import { NumberSupply } from "./numbers.ts";
+import type { SqlClient, SqlSessionDeps } from "./session-context.ts";
+import { SqlSession } from "./sql-session.ts";
+import type { SqlThreads } from "./sql-threads.ts";
+import { StatementCache } from "./statements.ts";
 
 export interface OpenSqlParts extends RuntimeDeps {
   readonly replicator: Pick<Replicator, "read" | "mode" | "isLeader" | "leaderId" | "onEvent">;

@@ -1,4 +1,4 @@
-import { asBuffer } from "../../../base/bytes.js";
+import { asBuffer } from "../../../base/bytes.ts";
 import {
   type Cell,
   type Column,
@@ -17,16 +17,16 @@ import {
   typeModifier,
   typeOfOid,
   UnknownColumn,
-} from "../../sql/index.js";
-import { isBoundedPlan } from "./bounded-plans.js";
-import type { Catalogs } from "./catalogs.js";
-import { ColumnDemand } from "./column-demand.js";
-import { ExecutionInterrupted } from "./errors.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { SqlArguments, SqlColumn, SqlStatement } from "./protocol.js";
-import { tableKey } from "./statement-locks.js";
-import { isDml, parseCommands, StatementCache } from "./statements.js";
-import type { View } from "./view.js";
+} from "../../sql/index.ts";
+import { isBoundedPlan } from "./bounded-plans.ts";
+import type { Catalogs } from "./catalogs.ts";
+import { ColumnDemand } from "./column-demand.ts";
+import { ExecutionInterrupted } from "./errors.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { SqlArguments, SqlColumn, SqlStatement } from "./protocol.ts";
+import { tableKey } from "./statement-locks.ts";
+import { isDml, parseCommands, StatementCache } from "./statements.ts";
+import type { View } from "./view.ts";
 
 /** A compiled query or DML statement. */
 export interface Plan {

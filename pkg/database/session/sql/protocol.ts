@@ -1,4 +1,4 @@
-import type { RowCommand, UncommittedRow, UncommittedSteps } from "../../../storage/index.js";
+import type { RowCommand, UncommittedRow, UncommittedSteps } from "../../../storage/index.ts";
 import type {
   ActivityRow,
   Cell,
@@ -14,8 +14,8 @@ import type {
   SessionCall,
   SqlErrorDetails,
   WriteCommand,
-} from "../../sql/index.js";
-import type { Execution, LockSet } from "../../txn/index.js";
+} from "../../sql/index.ts";
+import type { Execution, LockSet } from "../../txn/index.ts";
 
 /** The session state that SQL functions see. Like all types here, it is plain data that is sent to a worker. */
 export interface SqlEnvironment {

@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, beforeEach, describe, expect, it, onTestFinished, vi } from "vitest";
-import { openAuthenticated, settle } from "../../../../test/support/sql/bare-connection.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { SqlHost } from "./sql-host.js";
+import { openAuthenticated, settle } from "../../../../test/support/sql/bare-connection.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { SqlHost } from "./sql-host.ts";
 
 let room: SqlFixture;
 beforeAll(async () => {

@@ -1,9 +1,9 @@
-import { readSetOf } from "../../sql/index.js";
-import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.js";
-import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
-import type { Bound, Plan } from "./plan-cache.js";
-import { sourceOf } from "./run-writing.js";
-import type { View } from "./view.js";
+import { readSetOf } from "../../sql/index.ts";
+import { GRAPH_PREDICATES } from "../../txn/coordinator/graph-footprint.ts";
+import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.ts";
+import type { Bound, Plan } from "./plan-cache.ts";
+import { sourceOf } from "./run-writing.ts";
+import type { View } from "./view.ts";
 
 /** The validation keys of what a plan's queries read with these parameters. */
 export function readKeysOf(view: View, { prepared }: Plan, { parameters }: Bound): string[] {

@@ -1,4 +1,4 @@
-import type { SqlBatch } from "./protocol.js";
+import type { SqlBatch } from "./protocol.ts";
 
 /** The kind of a message and its length, which counts itself. */
 const KIND_BYTES = 1;

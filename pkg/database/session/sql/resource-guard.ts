@@ -1,5 +1,5 @@
-import type { Clock } from "../../../runtime/index.js";
-import { SqlError } from "../../sql/index.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { SqlError } from "../../sql/index.ts";
 
 const CHECK_INTERVAL_MS = 25;
 /** Finding the temporary files visits every socket too, so it may take at most this share of the time. */

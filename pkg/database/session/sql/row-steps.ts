@@ -4,10 +4,10 @@ import type {
   RowStep,
   UncommittedRow,
   UncommittedSteps,
-} from "../../../storage/index.js";
-import { rowId } from "../../../storage/tables/row.js";
-import type { WriteSet } from "../../sql/index.js";
-import type { BufferedWrites } from "./protocol.js";
+} from "../../../storage/index.ts";
+import { rowId } from "../../../storage/tables/row.ts";
+import type { WriteSet } from "../../sql/index.ts";
+import type { BufferedWrites } from "./protocol.ts";
 
 /** The preconditions and dropped keyspaces of a write set. */
 export function stepsOf({

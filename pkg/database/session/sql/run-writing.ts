@@ -1,4 +1,4 @@
-import { STORAGE_LIMITS } from "../../../storage/limits.js";
+import { STORAGE_LIMITS } from "../../../storage/limits.ts";
 import {
   type Cell,
   type ConversionStep,
@@ -17,9 +17,9 @@ import {
   type WriteSet,
   WriteSetBuilder,
   withPortableLiterals,
-} from "../../sql/index.js";
-import type { SettingChange } from "./protocol.js";
-import type { View } from "./view.js";
+} from "../../sql/index.ts";
+import type { SettingChange } from "./protocol.ts";
+import type { View } from "./view.ts";
 
 /** The uncommitted outcome of a statement. */
 export interface Writing {

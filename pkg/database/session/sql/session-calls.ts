@@ -1,4 +1,4 @@
-import { type ActivityRow, type Cell, type SessionCall, SqlError } from "../../sql/index.js";
+import { type ActivityRow, type Cell, type SessionCall, SqlError } from "../../sql/index.ts";
 import {
   describeUnavailable,
   type ListedActivity,
@@ -7,10 +7,10 @@ import {
   type Session,
   type Transaction,
   type Viewer,
-} from "../../txn/index.js";
-import { callName } from "./call-replay.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { RecordedCalls, SqlNeed } from "./protocol.js";
+} from "../../txn/index.ts";
+import { callName } from "./call-replay.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { RecordedCalls, SqlNeed } from "./protocol.ts";
 
 export interface SessionCallDeps {
   readonly session: Session;

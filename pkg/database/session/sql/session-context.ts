@@ -1,22 +1,22 @@
-import type { Position } from "../../../base/index.js";
-import type { ReadLevel, Receipt, Replicator } from "../../../replication/index.js";
-import type { Clock, Timers } from "../../../runtime/index.js";
-import type { RowCommand } from "../../../storage/index.js";
-import type { ConnectionBudgets } from "../../../storage/sqlite/connection-memory.js";
+import type { Position } from "../../../base/index.ts";
+import type { ReadLevel, Receipt, Replicator } from "../../../replication/index.ts";
+import type { Clock, Timers } from "../../../runtime/index.ts";
+import type { RowCommand } from "../../../storage/index.ts";
+import type { ConnectionBudgets } from "../../../storage/sqlite/connection-memory.ts";
 import type {
   Propose,
   Session,
   TerminateReason,
   TransactionManager,
   Viewer,
-} from "../../txn/index.js";
-import type { StatementProfile } from "../inline/statement-profile.js";
-import type { InlineHost } from "./inline-host.js";
-import type { NumberSupply } from "./numbers.js";
-import type { OpenResults } from "./open-results.js";
-import type { SqlEnvironment, SqlStatement } from "./protocol.js";
-import type { SqlThreads } from "./sql-threads.js";
-import type { StatementCache } from "./statements.js";
+} from "../../txn/index.ts";
+import type { StatementProfile } from "../inline/statement-profile.ts";
+import type { InlineHost } from "./inline-host.ts";
+import type { NumberSupply } from "./numbers.ts";
+import type { OpenResults } from "./open-results.ts";
+import type { SqlEnvironment, SqlStatement } from "./protocol.ts";
+import type { SqlThreads } from "./sql-threads.ts";
+import type { StatementCache } from "./statements.ts";
 
 /** A parsed query string. */
 export interface ParsedText {

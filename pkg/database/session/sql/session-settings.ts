@@ -6,8 +6,8 @@ import {
   type TextStyle,
   textStyleOf,
   UTF8,
-} from "../../sql/index.js";
-import { StatementCache } from "./statements.js";
+} from "../../sql/index.ts";
+import { StatementCache } from "./statements.ts";
 
 /** `SqlEnvironment.settings`, parsed. */
 export interface SessionSettings {

@@ -1,11 +1,11 @@
-import type { RowOverlay } from "../../../storage/index.js";
-import { admitSnapshot, idleConnectionsMax } from "../../../storage/sqlite/connection-memory.js";
-import { makeRoomForCommand } from "../measured-room.js";
-import { RetainedMemory } from "../retained-memory.js";
-import type { Catalogs } from "./catalogs.js";
-import { dataRestored } from "./errors.js";
-import type { BufferedWrites, History, TransactionRef } from "./protocol.js";
-import { type SqlHostParts, View } from "./view.js";
+import type { RowOverlay } from "../../../storage/index.ts";
+import { admitSnapshot, idleConnectionsMax } from "../../../storage/sqlite/connection-memory.ts";
+import { makeRoomForCommand } from "../measured-room.ts";
+import { RetainedMemory } from "../retained-memory.ts";
+import type { Catalogs } from "./catalogs.ts";
+import { dataRestored } from "./errors.ts";
+import type { BufferedWrites, History, TransactionRef } from "./protocol.ts";
+import { type SqlHostParts, View } from "./view.ts";
 
 interface PinnedTransaction {
   view: View;

@@ -3,9 +3,9 @@
  * leader admits its commit only if nothing that it read has changed since.
  */
 
-import { TABLES } from "../../sql/index.js";
-import { keyspaceKey, type LockSet } from "../../txn/index.js";
-import type { SqlWriting } from "./protocol.js";
+import { TABLES } from "../../sql/index.ts";
+import { keyspaceKey, type LockSet } from "../../txn/index.ts";
+import type { SqlWriting } from "./protocol.ts";
 
 /** Whether an execution ends in a commit, and depends on nothing but the rows that it read. */
 export const isSelfContained = ({ command, failure, drawn }: SqlWriting): boolean =>

@@ -1,5 +1,5 @@
-import type { RowCommand } from "../../../storage/index.js";
-import { admitSnapshot } from "../../../storage/sqlite/connection-memory.js";
+import type { RowCommand } from "../../../storage/index.ts";
+import { admitSnapshot } from "../../../storage/sqlite/connection-memory.ts";
 import {
   ColumnTooNarrow,
   copyHeader,
@@ -10,18 +10,18 @@ import {
   resolveLockTable,
   SqlError,
   typeInfo,
-} from "../../sql/index.js";
-import { makeRoomForCommand } from "../measured-room.js";
-import { RetainedMemory } from "../retained-memory.js";
-import { CallReplay } from "./call-replay.js";
-import { Catalogs } from "./catalogs.js";
-import { ChosenRows } from "./chosen-rows.js";
-import { Cursor } from "./cursor.js";
-import { answer, ExecutionInterrupted } from "./errors.js";
-import { type ExecutedWrite, executeWrite } from "./execute-write.js";
-import { Notices } from "./notices.js";
-import { Numbers, readSequence, type SequenceState } from "./numbers.js";
-import { bind, PlanCache } from "./plan-cache.js";
+} from "../../sql/index.ts";
+import { makeRoomForCommand } from "../measured-room.ts";
+import { RetainedMemory } from "../retained-memory.ts";
+import { CallReplay } from "./call-replay.ts";
+import { Catalogs } from "./catalogs.ts";
+import { ChosenRows } from "./chosen-rows.ts";
+import { Cursor } from "./cursor.ts";
+import { answer, ExecutionInterrupted } from "./errors.ts";
+import { type ExecutedWrite, executeWrite } from "./execute-write.ts";
+import { Notices } from "./notices.ts";
+import { Numbers, readSequence, type SequenceState } from "./numbers.ts";
+import { bind, PlanCache } from "./plan-cache.ts";
 import type {
   DescribeRequest,
   OpenRequest,
@@ -32,13 +32,13 @@ import type {
   SqlWriting,
   TransactionRef,
   WriteRequest,
-} from "./protocol.js";
-import { readKeysOf } from "./read-keys.js";
-import { commandOf } from "./row-steps.js";
-import { Snapshots, writeSetBytes } from "./snapshots.js";
-import { toStatements } from "./statements.js";
-import type { SqlHostParts, View } from "./view.js";
-import { isBufferable } from "./write-buffer.js";
+} from "./protocol.ts";
+import { readKeysOf } from "./read-keys.ts";
+import { commandOf } from "./row-steps.ts";
+import { Snapshots, writeSetBytes } from "./snapshots.ts";
+import { toStatements } from "./statements.ts";
+import type { SqlHostParts, View } from "./view.ts";
+import { isBufferable } from "./write-buffer.ts";
 
 interface OpenCursor extends Pick<OpenRequest, "environment" | "cancel"> {
   readonly cursor: Cursor;

@@ -1,21 +1,21 @@
-import type { Position } from "../../../base/index.js";
-import type { ReadLevel } from "../../../replication/index.js";
-import type { Cancel } from "../../../runtime/index.js";
-import { SqlError } from "../../sql/index.js";
+import type { Position } from "../../../base/index.ts";
+import type { ReadLevel } from "../../../replication/index.ts";
+import type { Cancel } from "../../../runtime/index.ts";
+import { SqlError } from "../../sql/index.ts";
 import {
   type CancelReason,
   NO_SNAPSHOT,
   type Propose,
   type Session,
   TransactionError,
-} from "../../txn/index.js";
-import { INLINE_LIMITS } from "../inline/limits.js";
-import { StatementProfile } from "../inline/statement-profile.js";
-import { isSimpleCommand } from "./bounded-plans.js";
-import { dataRestored, toSqlError, unwrap } from "./errors.js";
-import { SQL_LIMITS } from "./limits.js";
-import { OpenResults } from "./open-results.js";
-import type { SqlArguments, SqlBegun, SqlStatement, SqlWriting } from "./protocol.js";
+} from "../../txn/index.ts";
+import { INLINE_LIMITS } from "../inline/limits.ts";
+import { StatementProfile } from "../inline/statement-profile.ts";
+import { isSimpleCommand } from "./bounded-plans.ts";
+import { dataRestored, toSqlError, unwrap } from "./errors.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import { OpenResults } from "./open-results.ts";
+import type { SqlArguments, SqlBegun, SqlStatement, SqlWriting } from "./protocol.ts";
 import type {
   ParsedText,
   SessionContext,
@@ -23,10 +23,10 @@ import type {
   SqlSessionDeps,
   SqlWarning,
   StatementSettings,
-} from "./session-context.js";
-import { type Executed, StatementRun } from "./statement-run.js";
-import { parseCommands, toStatements } from "./statements.js";
-import { type FixedSnapshot, TransactionBlock } from "./transaction-block.js";
+} from "./session-context.ts";
+import { type Executed, StatementRun } from "./statement-run.ts";
+import { parseCommands, toStatements } from "./statements.ts";
+import { type FixedSnapshot, TransactionBlock } from "./transaction-block.ts";
 
 /** One client's statements, one call at a time. `cancel` and `close` may be called at any time. */
 export class SqlSession {

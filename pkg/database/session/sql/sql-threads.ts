@@ -1,5 +1,5 @@
-import type { Lease } from "../../../threads/index.js";
-import type { SqlHost } from "./sql-host.js";
+import type { Lease } from "../../../threads/index.ts";
+import type { SqlHost } from "./sql-host.ts";
 
 /** The `SqlHost` of one worker, for one statement or transaction. */
 export type SqlPlace = Lease<SqlHost>;

@@ -1,4 +1,4 @@
-import { SqlError } from "../../sql/index.js";
+import { SqlError } from "../../sql/index.ts";
 
 /** Errors that a statement's own values cause inside SQLite, in PostgreSQL's terms. */
 const TRANSLATIONS: readonly (readonly [pattern: RegExp, code: string, message: string])[] = [

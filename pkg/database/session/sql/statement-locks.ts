@@ -1,7 +1,7 @@
-import { TABLES, type TableLock, type WriteSet } from "../../sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
-import type { Execution, LockMode, LockSet } from "../../txn/index.js";
-import type { ChosenRow } from "./chosen-rows.js";
+import { TABLES, type TableLock, type WriteSet } from "../../sql/index.ts";
+import { rowKey } from "../../txn/coordinator/row-footprint.ts";
+import type { Execution, LockMode, LockSet } from "../../txn/index.ts";
+import type { ChosenRow } from "./chosen-rows.ts";
 
 /** A table is locked by the key of its definition, so DDL counts as a write to the locked key. */
 export const tableKey = (table: string): string => rowKey(TABLES, table);

@@ -1,6 +1,6 @@
-import type { Position } from "../../../base/index.js";
-import { type ReadLevel, type Receipt, ReplicationError } from "../../../replication/index.js";
-import { SqlError } from "../../sql/index.js";
+import type { Position } from "../../../base/index.ts";
+import { type ReadLevel, type Receipt, ReplicationError } from "../../../replication/index.ts";
+import { SqlError } from "../../sql/index.ts";
 import {
   type Attempt,
   type Execution,
@@ -9,12 +9,12 @@ import {
   type Statement,
   type Transaction,
   TransactionError,
-} from "../../txn/index.js";
-import { INLINE_LIMITS } from "../inline/limits.js";
-import { fits } from "../inline/size.js";
-import type { StatementProfile } from "../inline/statement-profile.js";
-import { fromFailure, toSqlError, unwrap } from "./errors.js";
-import type { Rows } from "./open-results.js";
+} from "../../txn/index.ts";
+import { INLINE_LIMITS } from "../inline/limits.ts";
+import { fits } from "../inline/size.ts";
+import type { StatementProfile } from "../inline/statement-profile.ts";
+import { fromFailure, toSqlError, unwrap } from "./errors.ts";
+import type { Rows } from "./open-results.ts";
 import type {
   DescribeRequest,
   Drawn,
@@ -28,14 +28,14 @@ import type {
   SqlStatement,
   SqlWriting,
   WriteRequest,
-} from "./protocol.js";
-import { readyRows } from "./ready-rows.js";
-import { SessionCalls } from "./session-calls.js";
-import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.js";
-import { isSelfContained, withReadLocks } from "./speculation.js";
-import type { SqlPlace } from "./sql-threads.js";
-import { tableKey } from "./statement-locks.js";
-import type { Route, TransactionBlock } from "./transaction-block.js";
+} from "./protocol.ts";
+import { readyRows } from "./ready-rows.ts";
+import { SessionCalls } from "./session-calls.ts";
+import type { SessionContext, SqlSessionDeps, StatementSettings } from "./session-context.ts";
+import { isSelfContained, withReadLocks } from "./speculation.ts";
+import type { SqlPlace } from "./sql-threads.ts";
+import { tableKey } from "./statement-locks.ts";
+import type { Route, TransactionBlock } from "./transaction-block.ts";
 
 /** One execution's result, with the rows that it holds open. */
 export interface Executed<T> {

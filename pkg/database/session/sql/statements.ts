@@ -1,7 +1,7 @@
-import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.js";
-import { sqlTokensMax, TOKENS_MAX } from "../token-limit.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { SqlAction, SqlStatement } from "./protocol.js";
+import { type Command, isDdl, parseStatements, type WriteCommand } from "../../sql/index.ts";
+import { sqlTokensMax, TOKENS_MAX } from "../token-limit.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { SqlAction, SqlStatement } from "./protocol.ts";
 
 export const isDml = (command: Command): command is WriteCommand =>
   command.kind === "insert" || command.kind === "update" || command.kind === "delete";

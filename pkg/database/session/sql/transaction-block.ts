@@ -1,14 +1,14 @@
-import type { RowCommand } from "../../../storage/index.js";
-import type { SqlError } from "../../sql/index.js";
-import { rowKey } from "../../txn/coordinator/row-footprint.js";
-import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.js";
-import { INLINE_LIMITS } from "../inline/limits.js";
-import { canceled, unwrap, workerLost } from "./errors.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { History, SqlExecuted, SqlWriting, TransactionRef } from "./protocol.js";
-import { commandOf } from "./row-steps.js";
-import type { SqlPlace } from "./sql-threads.js";
-import { WriteBuffer } from "./write-buffer.js";
+import type { RowCommand } from "../../../storage/index.ts";
+import type { SqlError } from "../../sql/index.ts";
+import { rowKey } from "../../txn/coordinator/row-footprint.ts";
+import { CANCEL, type Execution, keyspaceKey, type Transaction } from "../../txn/index.ts";
+import { INLINE_LIMITS } from "../inline/limits.ts";
+import { canceled, unwrap, workerLost } from "./errors.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { History, SqlExecuted, SqlWriting, TransactionRef } from "./protocol.ts";
+import { commandOf } from "./row-steps.ts";
+import type { SqlPlace } from "./sql-threads.ts";
+import { WriteBuffer } from "./write-buffer.ts";
 
 /** Where a call goes. */
 export interface Route {

@@ -1,10 +1,10 @@
-import type { QueryMemory } from "../../../base/index.js";
-import type { Clock, Random } from "../../../runtime/index.js";
+import type { QueryMemory } from "../../../base/index.ts";
+import type { Clock, Random } from "../../../runtime/index.ts";
 import {
   type ConnectionBudgets,
   withConnectionMemory,
-} from "../../../storage/sqlite/connection-memory.js";
-import { SqlReader } from "../../../storage/sqlite/tables/sql-reader.js";
+} from "../../../storage/sqlite/connection-memory.ts";
+import { SqlReader } from "../../../storage/sqlite/tables/sql-reader.ts";
 import {
   aggregateFunctions,
   CATALOG_COLUMNS_MAX,
@@ -20,21 +20,21 @@ import {
   StatementMemory,
   TABLE_FUNCTIONS,
   valueAt,
-} from "../../sql/index.js";
-import type { CallReplay } from "./call-replay.js";
-import type { Catalogs, KnownCatalog } from "./catalogs.js";
-import { type ChosenRows, rowLockFunctions } from "./chosen-rows.js";
-import { canceled } from "./errors.js";
-import type { Notices } from "./notices.js";
-import type { Numbers } from "./numbers.js";
-import type { SettingChange, SqlEnvironment } from "./protocol.js";
-import type { ResourceGuard } from "./resource-guard.js";
+} from "../../sql/index.ts";
+import type { CallReplay } from "./call-replay.ts";
+import type { Catalogs, KnownCatalog } from "./catalogs.ts";
+import { type ChosenRows, rowLockFunctions } from "./chosen-rows.ts";
+import { canceled } from "./errors.ts";
+import type { Notices } from "./notices.ts";
+import type { Numbers } from "./numbers.ts";
+import type { SettingChange, SqlEnvironment } from "./protocol.ts";
+import type { ResourceGuard } from "./resource-guard.ts";
 import {
   parseSettings,
   resetValueOf,
   type SessionSettings,
   withSetting,
-} from "./session-settings.js";
+} from "./session-settings.ts";
 
 export interface SqlHostParts {
   readonly path: string;

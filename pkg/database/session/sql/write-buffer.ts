@@ -1,10 +1,10 @@
-import { invariant } from "../../../base/index.js";
-import type { RowStep, UncommittedRow } from "../../../storage/index.js";
-import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.js";
-import { INLINE_LIMITS } from "../inline/limits.js";
-import { fits } from "../inline/size.js";
-import { SQL_LIMITS } from "./limits.js";
-import type { BufferedWrites } from "./protocol.js";
+import { invariant } from "../../../base/index.ts";
+import type { RowStep, UncommittedRow } from "../../../storage/index.ts";
+import { keyspaceKey, rowKey } from "../../txn/coordinator/row-footprint.ts";
+import { INLINE_LIMITS } from "../inline/limits.ts";
+import { fits } from "../inline/size.ts";
+import { SQL_LIMITS } from "./limits.ts";
+import type { BufferedWrites } from "./protocol.ts";
 
 const sizeOf = ({ rows, guards, drop }: BufferedWrites): number =>
   rows.length + guards.length + drop.length;

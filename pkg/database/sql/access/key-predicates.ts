@@ -1,14 +1,14 @@
-import { flattened } from "../compile/arrays.js";
-import { decide } from "../compile/casts.js";
-import { comparable, sortable } from "../compile/operators.js";
-import { printSql } from "../compile/print.js";
-import { type Compiler, type Filter, Scope, type Table } from "../compile/scope.js";
-import { isSameSql, list, type Sql, sql } from "../compile/tree.js";
-import type { Typed } from "../compile/typed.js";
-import { conjunctsOf } from "../compile/watch.js";
-import { SqlError } from "../errors.js";
-import type { Expression } from "../parser/ast.js";
-import { elementOf, isArray } from "../types/types.js";
+import { flattened } from "../compile/arrays.ts";
+import { decide } from "../compile/casts.ts";
+import { comparable, sortable } from "../compile/operators.ts";
+import { printSql } from "../compile/print.ts";
+import { type Compiler, type Filter, Scope, type Table } from "../compile/scope.ts";
+import { isSameSql, list, type Sql, sql } from "../compile/tree.ts";
+import type { Typed } from "../compile/typed.ts";
+import { conjunctsOf } from "../compile/watch.ts";
+import { SqlError } from "../errors.ts";
+import type { Expression } from "../parser/ast.ts";
+import { elementOf, isArray } from "../types/types.ts";
 
 /**
  * For each column position, an SQLite query over constants and parameters. The column equals one

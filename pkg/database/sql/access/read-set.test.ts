@@ -1,9 +1,9 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { EngineFixture, seededChoice } from "../../../../test/support/sql/engine-fixture.js";
-import type { PreparedDml, PreparedQuery } from "../prepare.js";
-import type { Cell } from "../types/arrays.js";
-import { type Read, readSetOf } from "./read-set.js";
-import type { StatementAccess } from "./statement-access.js";
+import { EngineFixture, seededChoice } from "../../../../test/support/sql/engine-fixture.ts";
+import type { PreparedDml, PreparedQuery } from "../prepare.ts";
+import type { Cell } from "../types/arrays.ts";
+import { type Read, readSetOf } from "./read-set.ts";
+import type { StatementAccess } from "./statement-access.ts";
 
 let engine: EngineFixture;
 beforeAll(async () => {

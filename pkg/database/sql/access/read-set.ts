@@ -1,17 +1,17 @@
-import type { RowSource } from "../dml/write-set.js";
-import { SqlError } from "../errors.js";
+import type { RowSource } from "../dml/write-set.ts";
+import { SqlError } from "../errors.ts";
 import {
   isInexactNumeric,
   isPlainIndex,
   type TableColumn,
   type TableDefinition,
   type UniqueIndex,
-} from "../tables/definition.js";
-import { type EncodedValue, encodeValue, keyPart, rowKeyOfEntry } from "../tables/row-codec.js";
-import type { Cell } from "../types/arrays.js";
-import { isInteger, isNumber } from "../types/types.js";
-import type { ColumnValues } from "./key-predicates.js";
-import type { StatementAccess, TableAccess } from "./statement-access.js";
+} from "../tables/definition.ts";
+import { type EncodedValue, encodeValue, keyPart, rowKeyOfEntry } from "../tables/row-codec.ts";
+import type { Cell } from "../types/arrays.ts";
+import { isInteger, isNumber } from "../types/types.ts";
+import type { ColumnValues } from "./key-predicates.ts";
+import type { StatementAccess, TableAccess } from "./statement-access.ts";
 
 /** One key of a keyspace, whether or not it exists; without `key`, a scan of the keyspace. */
 export interface Read {

@@ -1,8 +1,8 @@
-import type { Relation } from "../compile/relations.js";
-import type { Filter, Table } from "../compile/scope.js";
-import type { TableDefinition } from "../tables/definition.js";
-import { alternativesOf, type ColumnValues } from "./key-predicates.js";
-import type { TableLock } from "./table-locks.js";
+import type { Relation } from "../compile/relations.ts";
+import type { Filter, Table } from "../compile/scope.ts";
+import type { TableDefinition } from "../tables/definition.ts";
+import { alternativesOf, type ColumnValues } from "./key-predicates.ts";
+import type { TableLock } from "./table-locks.ts";
 
 /** One occurrence of a table in a FROM clause. */
 export interface TableAccess {

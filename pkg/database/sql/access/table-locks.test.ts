@@ -1,8 +1,8 @@
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
-import { commandOf, EngineFixture } from "../../../../test/support/sql/engine-fixture.js";
-import type { RowAddress } from "../dml/write-set.js";
-import { type LockTable, TABLE_LOCK_MODES } from "../parser/ast.js";
-import { resolveLockTable, type TableLock } from "./table-locks.js";
+import { commandOf, EngineFixture } from "../../../../test/support/sql/engine-fixture.ts";
+import type { RowAddress } from "../dml/write-set.ts";
+import { type LockTable, TABLE_LOCK_MODES } from "../parser/ast.ts";
+import { resolveLockTable, type TableLock } from "./table-locks.ts";
 
 let engine: EngineFixture;
 beforeAll(async () => {

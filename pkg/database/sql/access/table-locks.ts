@@ -1,7 +1,7 @@
-import type { Catalog } from "../catalog/catalog.js";
-import type { Relation } from "../compile/relations.js";
-import { SqlError } from "../errors.js";
-import type { LockTable, TableLockMode } from "../parser/ast.js";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { Relation } from "../compile/relations.ts";
+import { SqlError } from "../errors.ts";
+import type { LockTable, TableLockMode } from "../parser/ast.ts";
 
 /** A table-level lock. A statement may list one table in several modes. */
 export interface TableLock {

@@ -1,7 +1,7 @@
-import type { ActivityRow, FunctionContext } from "../functions/function.js";
-import { packItems } from "../types/arrays.js";
-import { DATABASE_OID, USER_OID } from "./oids.js";
-import { type CatalogTable, catalogTable, type Row, toCells } from "./tables.js";
+import type { ActivityRow, FunctionContext } from "../functions/function.ts";
+import { packItems } from "../types/arrays.ts";
+import { DATABASE_OID, USER_OID } from "./oids.ts";
+import { type CatalogTable, catalogTable, type Row, toCells } from "./tables.ts";
 
 export const ACTIVITY_TABLE = catalogTable("pg_catalog", "pg_stat_activity") as CatalogTable;
 

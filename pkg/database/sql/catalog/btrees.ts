@@ -1,7 +1,7 @@
 /** The B-trees that the storage layer creates for a table and its indexes. */
-import type { Btrees } from "../functions/function.js";
-import { indexesOf, type TableDefinition, type TableIndex } from "../tables/definition.js";
-import { tableOf } from "../tables/relation.js";
+import type { Btrees } from "../functions/function.ts";
+import { indexesOf, type TableDefinition, type TableIndex } from "../tables/definition.ts";
+import { tableOf } from "../tables/relation.ts";
 
 const keyIndexOf = (keyspace: string) => `sqlite_autoindex_${tableOf(keyspace)}_1`;
 const keyspaceBtrees = (keyspace: string) => [tableOf(keyspace), keyIndexOf(keyspace)];

@@ -1,21 +1,21 @@
-import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relations.js";
-import { oneNamed } from "../compile/scope.js";
-import { quoteText } from "../compile/typed.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { RelationInfo } from "../functions/function.js";
-import type { Name } from "../parser/ast.js";
+import { DEFAULT_PATH, type Relation, type Relations } from "../compile/relations.ts";
+import { oneNamed } from "../compile/scope.ts";
+import { quoteText } from "../compile/typed.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { RelationInfo } from "../functions/function.ts";
+import type { Name } from "../parser/ast.ts";
 import {
   type RelationName,
   storedName,
   type TableDefinition,
   unqualifiedName,
-} from "../tables/definition.js";
-import { lastValueOf, type Sequence, sequencesOf } from "../tables/sequence.js";
-import { pseudoTypeNamed, pseudoTypeOfOid } from "../types/pseudo-types.js";
-import { type SqlType, typeDisplayedAs, typeInfo, typeOfOid } from "../types/types.js";
-import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.js";
-import { indexBtrees, tableBtrees } from "./btrees.js";
-import { UNSUPPORTED_CATALOGS } from "./columns.js";
+} from "../tables/definition.ts";
+import { lastValueOf, type Sequence, sequencesOf } from "../tables/sequence.ts";
+import { pseudoTypeNamed, pseudoTypeOfOid } from "../types/pseudo-types.ts";
+import { type SqlType, typeDisplayedAs, typeInfo, typeOfOid } from "../types/types.ts";
+import { ACTIVITY_SQL, ACTIVITY_TABLE } from "./activity.ts";
+import { indexBtrees, tableBtrees } from "./btrees.ts";
+import { UNSUPPORTED_CATALOGS } from "./columns.ts";
 import {
   constraintDefinition,
   identifier,
@@ -23,14 +23,14 @@ import {
   indexDefinition,
   qualifiedName,
   viewText,
-} from "./deparse.js";
-import { EXPORT_SCHEMA, exportRelation } from "./export-relations.js";
-import { ARRAY_FUNCTION_OIDS, CATALOG_OIDS, PG_CATALOG_OID, PUBLIC_OID } from "./oids.js";
-import { CATALOG_ROWS, descriptions } from "./rows.js";
-import { sequenceRelation, sequencesViewSql } from "./sequence-rows.js";
-import type { CatalogSource, CounterStorage, Naming, TableObject } from "./source.js";
-import { objectsOf } from "./table-objects.js";
-import { catalogTable, type Row, toCells } from "./tables.js";
+} from "./deparse.ts";
+import { EXPORT_SCHEMA, exportRelation } from "./export-relations.ts";
+import { ARRAY_FUNCTION_OIDS, CATALOG_OIDS, PG_CATALOG_OID, PUBLIC_OID } from "./oids.ts";
+import { CATALOG_ROWS, descriptions } from "./rows.ts";
+import { sequenceRelation, sequencesViewSql } from "./sequence-rows.ts";
+import type { CatalogSource, CounterStorage, Naming, TableObject } from "./source.ts";
+import { objectsOf } from "./table-objects.ts";
+import { catalogTable, type Row, toCells } from "./tables.ts";
 
 const CATALOG_NAMES = new Map([...CATALOG_OIDS].map(([name, oid]) => [oid, name]));
 

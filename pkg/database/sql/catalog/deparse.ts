@@ -1,10 +1,10 @@
 /** The SQL text of stored definitions, as `pg_get_indexdef` and its relatives return it. */
-import type { Relation } from "../compile/relations.js";
-import type { Select, Source } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { tokenize, withoutParentheses } from "../parser/lexer.js";
-import { RESERVED } from "../parser/token-cursor.js";
-import { nodesOf } from "../parser/walk.js";
+import type { Relation } from "../compile/relations.ts";
+import type { Select, Source } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { tokenize, withoutParentheses } from "../parser/lexer.ts";
+import { RESERVED } from "../parser/token-cursor.ts";
+import { nodesOf } from "../parser/walk.ts";
 import {
   type ForeignKey,
   type IndexKey,
@@ -15,10 +15,10 @@ import {
   type TableDefinition,
   type TableIndex,
   type UniqueIndex,
-} from "../tables/definition.js";
-import { withSequenceNames } from "../tables/sequence.js";
-import { typeInfo } from "../types/types.js";
-import type { Naming, TableObject } from "./source.js";
+} from "../tables/definition.ts";
+import { withSequenceNames } from "../tables/sequence.ts";
+import { typeInfo } from "../types/types.ts";
+import type { Naming, TableObject } from "./source.ts";
 
 /** Keywords that PostgreSQL quotes although some positions accept them as identifiers. */
 const KEYWORDS: ReadonlySet<string> = new Set(

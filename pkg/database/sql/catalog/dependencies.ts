@@ -1,9 +1,9 @@
 /** The catalogs from which `pg_dump` decides what to dump, and in which order. */
-import { sequenceCallsIn } from "../tables/sequence.js";
-import { CATALOG_OIDS, GRAPH_EXTENSION_OID, PG_CATALOG_OID, USER_OID } from "./oids.js";
-import type { CatalogSource } from "./source.js";
-import { columnDefaults, supportingIndex } from "./table-objects.js";
-import type { Row } from "./tables.js";
+import { sequenceCallsIn } from "../tables/sequence.ts";
+import { CATALOG_OIDS, GRAPH_EXTENSION_OID, PG_CATALOG_OID, USER_OID } from "./oids.ts";
+import type { CatalogSource } from "./source.ts";
+import { columnDefaults, supportingIndex } from "./table-objects.ts";
+import type { Row } from "./tables.ts";
 
 type Address = readonly [catalog: string, oid: number, column?: number];
 

@@ -1,10 +1,10 @@
 /** The statements that recreate all tables, views, sequences and schemas, in dependency order. */
-import type { Relation } from "../compile/relations.js";
-import { quoteText } from "../compile/typed.js";
-import type { TableColumn, TableDefinition } from "../tables/definition.js";
-import type { Sequence } from "../tables/sequence.js";
-import { modifierText, typeModifier } from "../types/modifiers.js";
-import { elementOf, isArray, typeInfo } from "../types/types.js";
+import type { Relation } from "../compile/relations.ts";
+import { quoteText } from "../compile/typed.ts";
+import type { TableColumn, TableDefinition } from "../tables/definition.ts";
+import type { Sequence } from "../tables/sequence.ts";
+import { modifierText, typeModifier } from "../types/modifiers.ts";
+import { elementOf, isArray, typeInfo } from "../types/types.ts";
 import {
   constraintDefinition,
   defaultText,
@@ -12,8 +12,8 @@ import {
   indexDefinition,
   qualifiedName,
   viewText,
-} from "./deparse.js";
-import type { CatalogSource, TableObject } from "./source.js";
+} from "./deparse.ts";
+import type { CatalogSource, TableObject } from "./source.ts";
 
 export type DumpSource = Omit<CatalogSource, "database" | "user" | "settings">;
 

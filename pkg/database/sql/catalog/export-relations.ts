@@ -2,10 +2,10 @@
  * The relations through which an export reads the graph in its stored form, so that one SQL
  * transaction gives the graph and the tables at the same log position. No catalog lists them.
  */
-import type { Relation } from "../compile/relations.js";
-import { quoteText } from "../compile/typed.js";
-import { STORED_EDGES, STORED_NODES } from "../graph/views.js";
-import { type DumpSource, dumpEntries } from "./dump.js";
+import type { Relation } from "../compile/relations.ts";
+import { quoteText } from "../compile/typed.ts";
+import { STORED_EDGES, STORED_NODES } from "../graph/views.ts";
+import { type DumpSource, dumpEntries } from "./dump.ts";
 
 export const EXPORT_SCHEMA = "nornic_export";
 

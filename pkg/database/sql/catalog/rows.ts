@@ -1,9 +1,9 @@
-import type { Relation } from "../compile/relations.js";
-import type { Column } from "../compile/typed.js";
-import { FIRST_FUNCTION_OID, FUNCTION_NAMES } from "../functions/signatures.js";
-import { type TableColumn, type TableIndex, unqualifiedName } from "../tables/definition.js";
-import { typeModifier } from "../types/modifiers.js";
-import { PSEUDO_TYPES } from "../types/pseudo-types.js";
+import type { Relation } from "../compile/relations.ts";
+import type { Column } from "../compile/typed.ts";
+import { FIRST_FUNCTION_OID, FUNCTION_NAMES } from "../functions/signatures.ts";
+import { type TableColumn, type TableIndex, unqualifiedName } from "../tables/definition.ts";
+import { typeModifier } from "../types/modifiers.ts";
+import { PSEUDO_TYPES } from "../types/pseudo-types.ts";
 import {
   BASE_TYPES,
   elementOf,
@@ -11,9 +11,9 @@ import {
   type SqlType,
   type TypeInfo,
   typeInfo,
-} from "../types/types.js";
-import { defaultText, viewText } from "./deparse.js";
-import { dependencies, extensions, viewRules } from "./dependencies.js";
+} from "../types/types.ts";
+import { defaultText, viewText } from "./deparse.ts";
+import { dependencies, extensions, viewRules } from "./dependencies.ts";
 import {
   ACCESS_METHOD_OIDS,
   ARRAY_FUNCTION_OIDS,
@@ -25,15 +25,15 @@ import {
   PUBLIC_COMMENT,
   PUBLIC_OID,
   USER_OID,
-} from "./oids.js";
+} from "./oids.ts";
 import {
   informationSequences,
   SEQUENCE_COLUMNS,
   sequenceClasses,
   sequenceParameters,
   sequencesView,
-} from "./sequence-rows.js";
-import type { CatalogSource } from "./source.js";
+} from "./sequence-rows.ts";
+import type { CatalogSource } from "./source.ts";
 import {
   checks,
   constraints,
@@ -47,9 +47,9 @@ import {
   references,
   tableConstraints,
   usedColumns,
-} from "./table-objects.js";
-import type { Row } from "./tables.js";
-import { constraintTables, elementTypes, viewTables } from "./usage-rows.js";
+} from "./table-objects.ts";
+import type { Row } from "./tables.ts";
+import { constraintTables, elementTypes, viewTables } from "./usage-rows.ts";
 
 type Rows = (source: CatalogSource) => Iterable<Row>;
 

@@ -1,13 +1,13 @@
 /** Sequences as relations, and their rows in the system catalogs. */
-import type { Relation } from "../compile/relations.js";
-import { quoteText } from "../compile/typed.js";
-import { SEQUENCES, schemaDefinition, unqualifiedName } from "../tables/definition.js";
-import { targetRelation } from "../tables/relation.js";
-import type { Sequence } from "../tables/sequence.js";
-import { typeInfo } from "../types/types.js";
-import { USER_OID } from "./oids.js";
-import type { CatalogSource, CounterStorage } from "./source.js";
-import type { Row } from "./tables.js";
+import type { Relation } from "../compile/relations.ts";
+import { quoteText } from "../compile/typed.ts";
+import { SEQUENCES, schemaDefinition, unqualifiedName } from "../tables/definition.ts";
+import { targetRelation } from "../tables/relation.ts";
+import type { Sequence } from "../tables/sequence.ts";
+import { typeInfo } from "../types/types.ts";
+import { USER_OID } from "./oids.ts";
+import type { CatalogSource, CounterStorage } from "./source.ts";
+import type { Row } from "./tables.ts";
 
 export const SEQUENCE_COLUMNS = [
   { name: "last_value", type: "int8" },

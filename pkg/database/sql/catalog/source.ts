@@ -1,11 +1,11 @@
-import type { Relation } from "../compile/relations.js";
+import type { Relation } from "../compile/relations.ts";
 import type {
   ForeignKey,
   RelationName,
   TableDefinition,
   TableIndex,
-} from "../tables/definition.js";
-import type { Sequence } from "../tables/sequence.js";
+} from "../tables/definition.ts";
+import type { Sequence } from "../tables/sequence.ts";
 
 /** An index or constraint of a table. Each has its own OID. */
 export interface TableObject {

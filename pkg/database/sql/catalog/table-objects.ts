@@ -1,18 +1,18 @@
-import type { Relation } from "../compile/relations.js";
-import { oneNamed } from "../compile/scope.js";
-import type { Name } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { columnsIn } from "../parser/walk.js";
+import type { Relation } from "../compile/relations.ts";
+import { oneNamed } from "../compile/scope.ts";
+import type { Name } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { columnsIn } from "../parser/walk.ts";
 import {
   indexKeysOf,
   type TableIndex,
   type UniqueIndex,
   unqualifiedName,
-} from "../tables/definition.js";
-import { ACTION_WORDS, defaultText, expressionText, indexDefinition } from "./deparse.js";
-import { ACCESS_METHOD_OIDS, USER_OID } from "./oids.js";
-import type { CatalogSource, TableObject } from "./source.js";
-import type { Row } from "./tables.js";
+} from "../tables/definition.ts";
+import { ACTION_WORDS, defaultText, expressionText, indexDefinition } from "./deparse.ts";
+import { ACCESS_METHOD_OIDS, USER_OID } from "./oids.ts";
+import type { CatalogSource, TableObject } from "./source.ts";
+import type { Row } from "./tables.ts";
 
 /**
  * Returns a table's indexes and constraints as catalog objects.

@@ -1,7 +1,7 @@
-import type { Column } from "../compile/typed.js";
-import type { Cell } from "../types/arrays.js";
-import type { SqlType } from "../types/types.js";
-import { CATALOG_COLUMNS } from "./columns.js";
+import type { Column } from "../compile/typed.ts";
+import type { Cell } from "../types/arrays.ts";
+import type { SqlType } from "../types/types.ts";
+import { CATALOG_COLUMNS } from "./columns.ts";
 
 export interface CatalogTable {
   readonly schema: string;

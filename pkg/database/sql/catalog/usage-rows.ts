@@ -1,9 +1,9 @@
 /** The views of `information_schema` that list the tables and types that objects use. */
-import { unqualifiedName } from "../tables/definition.js";
-import { elementOf, isArray, typeInfo } from "../types/types.js";
-import type { CatalogSource } from "./source.js";
-import { usedColumns } from "./table-objects.js";
-import type { Row } from "./tables.js";
+import { unqualifiedName } from "../tables/definition.ts";
+import { elementOf, isArray, typeInfo } from "../types/types.ts";
+import type { CatalogSource } from "./source.ts";
+import { usedColumns } from "./table-objects.ts";
+import type { Row } from "./tables.ts";
 
 /** `view_table_usage` */
 export function* viewTables({ views, database, naming }: CatalogSource): Iterable<Row> {

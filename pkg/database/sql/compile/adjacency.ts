@@ -4,10 +4,10 @@
  * gives a NULL key, so the conjunction has the value of the equality, also under NOT.
  */
 
-import type { Table } from "./scope.js";
-import { chain, columnRef, infix, list, type Sql, sql } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { isVolatile } from "./volatile.js";
+import type { Table } from "./scope.ts";
+import { chain, columnRef, infix, list, type Sql, sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { isVolatile } from "./volatile.ts";
 
 type Operand = Pick<Typed, "sql" | "nodeKey">;
 

@@ -1,17 +1,17 @@
 /** Compiles calls of aggregate and window functions. */
-import { SqlError, unsupported } from "../errors.js";
-import { isAggregate, resolveCall } from "../functions/signatures.js";
-import type { FunctionCall } from "../parser/ast.js";
-import { isArray, isNumber } from "../types/types.js";
-import { cast } from "./casts.js";
-import { type AggregateClauses, aggregateCall } from "./clauses.js";
-import { COLLECTING, collectingAggregate } from "./collecting-aggregates.js";
-import { meteredGroup, meteredInput } from "./metering.js";
-import { checkSortable, sortable, withoutCollation } from "./operators.js";
-import type { Compiler, Scope } from "./scope.js";
-import { hasTrait, isSameSql, marked, type Sql, someNode, sql, TRAIT } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { offsetFunction, windowClauses } from "./windows.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { isAggregate, resolveCall } from "../functions/signatures.ts";
+import type { FunctionCall } from "../parser/ast.ts";
+import { isArray, isNumber } from "../types/types.ts";
+import { cast } from "./casts.ts";
+import { type AggregateClauses, aggregateCall } from "./clauses.ts";
+import { COLLECTING, collectingAggregate } from "./collecting-aggregates.ts";
+import { meteredGroup, meteredInput } from "./metering.ts";
+import { checkSortable, sortable, withoutCollation } from "./operators.ts";
+import type { Compiler, Scope } from "./scope.ts";
+import { hasTrait, isSameSql, marked, type Sql, someNode, sql, TRAIT } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { offsetFunction, windowClauses } from "./windows.ts";
 
 const ORDERED_SET = new Set(["percentile_cont", "percentile_disc", "mode"]);
 

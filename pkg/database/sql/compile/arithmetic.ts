@@ -1,8 +1,8 @@
 /** The operators of the integer, float and `numeric` types. */
-import { isInteger, isNumber, type SqlType, widerNumber } from "../types/types.js";
-import { type CastContext, cast, decide } from "./casts.js";
-import { call, infix, integerOf, literal, type Sql, sql } from "./tree.js";
-import type { Typed } from "./typed.js";
+import { isInteger, isNumber, type SqlType, widerNumber } from "../types/types.ts";
+import { type CastContext, cast, decide } from "./casts.ts";
+import { call, infix, integerOf, literal, type Sql, sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
 
 const NAMES: Readonly<Record<string, string>> = {
   "+": "add",

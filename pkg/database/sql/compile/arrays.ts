@@ -1,6 +1,6 @@
 /** Array constructors and subscripts. */
-import { SqlError, unsupported } from "../errors.js";
-import { DIMENSIONS_MAX, tooManyDimensions } from "../types/arrays.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { DIMENSIONS_MAX, tooManyDimensions } from "../types/arrays.ts";
 import {
   elementOf,
   isArray,
@@ -9,12 +9,12 @@ import {
   isText,
   type SqlType,
   typeInfo,
-} from "../types/types.js";
-import { type CastContext, cast } from "./casts.js";
-import { meteredArray } from "./metering.js";
-import { call, hasTrait, list, literal, outputName, runsOf, type Sql, sql, TRAIT } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { unified } from "./unify.js";
+} from "../types/types.ts";
+import { type CastContext, cast } from "./casts.ts";
+import { meteredArray } from "./metering.ts";
+import { call, hasTrait, list, literal, outputName, runsOf, type Sql, sql, TRAIT } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { unified } from "./unify.ts";
 
 /** SQLite's limit for one call. */
 const ARGUMENTS_MAX = 1_000;

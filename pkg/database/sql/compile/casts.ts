@@ -1,10 +1,10 @@
-import { SqlError, unsupported } from "../errors.js";
-import { castNumber } from "../functions/casts.js";
-import type { TypeRef } from "../parser/ast.js";
-import { isRelative } from "../temporal/keywords.js";
-import { checkNumericModifiers } from "../types/modifiers.js";
-import { parseNumeric } from "../types/numeric.js";
-import type { TextContext } from "../types/text.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { castNumber } from "../functions/casts.ts";
+import type { TypeRef } from "../parser/ast.ts";
+import { isRelative } from "../temporal/keywords.ts";
+import { checkNumericModifiers } from "../types/modifiers.ts";
+import { parseNumeric } from "../types/numeric.ts";
+import type { TextContext } from "../types/text.ts";
 import {
   categoryOf,
   elementOf,
@@ -16,13 +16,13 @@ import {
   type SqlType,
   typeInfo,
   typeNamed,
-} from "../types/types.js";
-import { literalValue } from "./literals.js";
-import { missingCast, missingType } from "./missing.js";
-import { padded, unpadded } from "./padding.js";
-import { temporalCast } from "./temporal-casts.js";
-import { call, infix, literal, NULL, type Sql, sql } from "./tree.js";
-import type { Column, Typed } from "./typed.js";
+} from "../types/types.ts";
+import { literalValue } from "./literals.ts";
+import { missingCast, missingType } from "./missing.ts";
+import { padded, unpadded } from "./padding.ts";
+import { temporalCast } from "./temporal-casts.ts";
+import { call, infix, literal, NULL, type Sql, sql } from "./tree.ts";
+import type { Column, Typed } from "./typed.ts";
 
 /** @throws SqlError `42704` for a type that is not here */
 export function typeOf({ name, isArray: isList, position }: TypeRef): SqlType {

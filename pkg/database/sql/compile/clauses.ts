@@ -1,7 +1,7 @@
 /** Builds the nodes of SELECT statements and aggregate calls from their clauses. */
-import { windowName } from "../functions/aggregates.js";
-import type { Ordering } from "../parser/ast.js";
-import { EMPTY, list, marked, NULL, outputName, type Sql, sql, verbatim } from "./tree.js";
+import { windowName } from "../functions/aggregates.ts";
+import type { Ordering } from "../parser/ast.ts";
+import { EMPTY, list, marked, NULL, outputName, type Sql, sql, verbatim } from "./tree.ts";
 
 export interface SortKey extends Omit<Ordering, "by"> {
   readonly sql: Sql;

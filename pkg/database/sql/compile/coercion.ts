@@ -1,4 +1,4 @@
-import { isInteger, isNumber, isOid, isText, type SqlType } from "../types/types.js";
+import { isInteger, isNumber, isOid, isText, type SqlType } from "../types/types.ts";
 
 /** The cost of an implicit cast; undefined if there is none. Untyped values prefer text. */
 export function distance(from: SqlType, to: SqlType): number | undefined {

@@ -1,14 +1,14 @@
 /** Aggregates that collect their inputs into a string, an array or a JSON value. */
-import { unsupported } from "../errors.js";
-import { isArray, isText } from "../types/types.js";
-import { arrayOfInputs } from "./arrays.js";
-import { asText, type CastContext, decide } from "./casts.js";
-import { type AggregateClauses, aggregateCall } from "./clauses.js";
-import { jsonItem, jsonKey } from "./json-constructors.js";
-import { meteredDistinct, meteredGroup, meteredInput, meteredWindow } from "./metering.js";
-import { isPadded, sortable } from "./operators.js";
-import { call, collated, literal, type Sql, sql } from "./tree.js";
-import type { Typed } from "./typed.js";
+import { unsupported } from "../errors.ts";
+import { isArray, isText } from "../types/types.ts";
+import { arrayOfInputs } from "./arrays.ts";
+import { asText, type CastContext, decide } from "./casts.ts";
+import { type AggregateClauses, aggregateCall } from "./clauses.ts";
+import { jsonItem, jsonKey } from "./json-constructors.ts";
+import { meteredDistinct, meteredGroup, meteredInput, meteredWindow } from "./metering.ts";
+import { isPadded, sortable } from "./operators.ts";
+import { call, collated, literal, type Sql, sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
 
 export const COLLECTING: ReadonlySet<string> = new Set([
   "string_agg",

@@ -2,11 +2,11 @@
  * DISTINCT, DISTINCT ON and the set operations that compare rows. Equal values can differ, such as
  * 1.0 and 1.00, so rows are compared by their sort keys.
  */
-import type { SetOperation } from "../parser/ast.js";
-import { aggregateCall, outputNames, type SelectClauses, selectSql } from "./clauses.js";
-import { hasSortKey, sortable } from "./operators.js";
-import { isSameSql, list, outputName, type Sql, sql } from "./tree.js";
-import type { Column } from "./typed.js";
+import type { SetOperation } from "../parser/ast.ts";
+import { aggregateCall, outputNames, type SelectClauses, selectSql } from "./clauses.ts";
+import { hasSortKey, sortable } from "./operators.ts";
+import { isSameSql, list, outputName, type Sql, sql } from "./tree.ts";
+import type { Column } from "./typed.ts";
 
 type Types = readonly Pick<Column, "type">[];
 

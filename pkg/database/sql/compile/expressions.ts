@@ -1,10 +1,10 @@
-import { SqlError, unsupported } from "../errors.js";
-import { isFunction, resolveCall } from "../functions/signatures.js";
-import type { Expression, FunctionCall, Ordering, Select } from "../parser/ast.js";
-import { elementOf, isArray, type SqlType, typeInfo, typeNamed } from "../types/types.js";
-import { type KeyedSelect, withKeyEquality, withKeyInList, withKeyInQuery } from "./adjacency.js";
-import { aggregateSql, isAggregateOnly } from "./aggregates.js";
-import { arrayConstructor, arrayOfQuery, flattened, subscript } from "./arrays.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { isFunction, resolveCall } from "../functions/signatures.ts";
+import type { Expression, FunctionCall, Ordering, Select } from "../parser/ast.ts";
+import { elementOf, isArray, type SqlType, typeInfo, typeNamed } from "../types/types.ts";
+import { type KeyedSelect, withKeyEquality, withKeyInList, withKeyInQuery } from "./adjacency.ts";
+import { aggregateSql, isAggregateOnly } from "./aggregates.ts";
+import { arrayConstructor, arrayOfQuery, flattened, subscript } from "./arrays.ts";
 import {
   assign,
   type CastContext,
@@ -14,10 +14,10 @@ import {
   rejectRowType,
   shorten,
   typeOf,
-} from "./casts.js";
-import type { SortKey } from "./clauses.js";
-import { rowAsJson } from "./json-constructors.js";
-import { missingFunction } from "./missing.js";
+} from "./casts.ts";
+import type { SortKey } from "./clauses.ts";
+import { rowAsJson } from "./json-constructors.ts";
+import { missingFunction } from "./missing.ts";
 import {
   checkSortable,
   commonType,
@@ -29,12 +29,12 @@ import {
   operatePrefix,
   sortable,
   withoutCollation,
-} from "./operators.js";
-import { quantifiedSql } from "./quantified.js";
-import type { Scope } from "./scope.js";
-import { setValue } from "./set-functions.js";
-import { specialForm } from "./special-forms.js";
-import { givesRows, rowsOf } from "./table-functions.js";
+} from "./operators.ts";
+import { quantifiedSql } from "./quantified.ts";
+import type { Scope } from "./scope.ts";
+import { setValue } from "./set-functions.ts";
+import { specialForm } from "./special-forms.ts";
+import { givesRows, rowsOf } from "./table-functions.ts";
 import {
   chain,
   EMPTY,
@@ -48,11 +48,11 @@ import {
   sql,
   TRAIT,
   verbatim,
-} from "./tree.js";
-import type { Column, Typed } from "./typed.js";
-import { unified } from "./unify.js";
-import { perRow, withOperandsOnce } from "./volatile.js";
-import { rowArgument } from "./whole-rows.js";
+} from "./tree.ts";
+import type { Column, Typed } from "./typed.ts";
+import { unified } from "./unify.ts";
+import { perRow, withOperandsOnce } from "./volatile.ts";
+import { rowArgument } from "./whole-rows.ts";
 
 /** A compiled query. Its outputs are named `c1`, `c2`, … */
 export interface Query {

@@ -2,12 +2,12 @@
  * Reads the view of a label through a property index. The index yields a superset of the rows that
  * meet the conditions, which are still tested.
  */
-import { alternativesOf, boundsOf } from "../access/key-predicates.js";
-import { otherRanges, typeRange } from "../graph/index-keys.js";
-import type { SqlType } from "../types/types.js";
-import type { IndexedColumns } from "./relations.js";
-import type { Field, Filter, Table } from "./scope.js";
-import { call, list, literal, rewrite, type Sql, sql, verbatim } from "./tree.js";
+import { alternativesOf, boundsOf } from "../access/key-predicates.ts";
+import { otherRanges, typeRange } from "../graph/index-keys.ts";
+import type { SqlType } from "../types/types.ts";
+import type { IndexedColumns } from "./relations.ts";
+import type { Field, Filter, Table } from "./scope.ts";
+import { call, list, literal, rewrite, type Sql, sql, verbatim } from "./tree.ts";
 
 /** Each alternative is a term of a compound select, of which SQLite allows 500. */
 const ALTERNATIVES_MAX = 100;

@@ -1,5 +1,5 @@
 /** Makes SQLite use an index for each inner loop of a join. */
-import type { Table } from "./scope.js";
+import type { Table } from "./scope.ts";
 import {
   columnRef,
   infix,
@@ -11,8 +11,8 @@ import {
   sql,
   tableOfColumn,
   verbatim,
-} from "./tree.js";
-import { isVolatile } from "./volatile.js";
+} from "./tree.ts";
+import { isVolatile } from "./volatile.ts";
 
 function hasLookup(clause: Sql, keys: readonly Sql[]): boolean {
   const isKey = (operand: Sql) => keys.some((key) => isSameSql(key, operand));

@@ -1,12 +1,12 @@
-import { SqlError } from "../errors.js";
-import type { Name, Source } from "../parser/ast.js";
-import { withKeyEquality } from "./adjacency.js";
-import { type CastContext, cast } from "./casts.js";
-import { compare } from "./operators.js";
-import { expand, type Field, isSpelled, shownFields, type Table } from "./scope.js";
-import { call, type Sql } from "./tree.js";
-import { unified } from "./unify.js";
-import { unpropagated } from "./watch.js";
+import { SqlError } from "../errors.ts";
+import type { Name, Source } from "../parser/ast.ts";
+import { withKeyEquality } from "./adjacency.ts";
+import { type CastContext, cast } from "./casts.ts";
+import { compare } from "./operators.ts";
+import { expand, type Field, isSpelled, shownFields, type Table } from "./scope.ts";
+import { call, type Sql } from "./tree.ts";
+import { unified } from "./unify.ts";
+import { unpropagated } from "./watch.ts";
 
 type Join = Extract<Source, { readonly kind: "join" }>;
 

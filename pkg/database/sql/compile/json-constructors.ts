@@ -1,11 +1,11 @@
 /** Functions that build JSON from values of any type, with the spacing of PostgreSQL's. */
-import { SqlError } from "../errors.js";
-import type { SqlType } from "../types/types.js";
-import { cast, decide, type SpecialForm } from "./casts.js";
-import type { Table } from "./scope.js";
-import { call, literal, type Sql, sql } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { ifPresent } from "./whole-rows.js";
+import { SqlError } from "../errors.ts";
+import type { SqlType } from "../types/types.ts";
+import { cast, decide, type SpecialForm } from "./casts.ts";
+import type { Table } from "./scope.ts";
+import { call, literal, type Sql, sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { ifPresent } from "./whole-rows.ts";
 
 /** A value as JSON text, in which NULL is `null`. */
 export const jsonItem = ({ sql: value, type }: Typed): Sql =>

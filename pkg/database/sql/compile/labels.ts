@@ -1,5 +1,5 @@
-import type { Expression } from "../parser/ast.js";
-import { typeNamed } from "../types/types.js";
+import type { Expression } from "../parser/ast.ts";
+import { typeNamed } from "../types/types.ts";
 
 /** Operators that the parser turns into calls. */
 const OPERATORS: ReadonlySet<string> = new Set(["like", "ilike", "similar_to"]);

@@ -1,7 +1,7 @@
-import { DEFAULT_STYLE } from "../settings/text-style.js";
-import { type Cell, fromText, type TextContext } from "../types/text.js";
-import type { SqlType } from "../types/types.js";
-import type { Typed } from "./typed.js";
+import { DEFAULT_STYLE } from "../settings/text-style.ts";
+import { type Cell, fromText, type TextContext } from "../types/text.ts";
+import type { SqlType } from "../types/types.ts";
+import type { Typed } from "./typed.ts";
 
 /** The context in which the literals of stored expressions are read, whatever the session has set. */
 export const withDefaultStyle = (context: TextContext): TextContext =>

@@ -1,9 +1,9 @@
-import { SqlError, unsupported } from "../errors.js";
-import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/ast.js";
-import { unqualifiedName } from "../tables/definition.js";
-import { ROW_KEY, targetRelation } from "../tables/relation.js";
-import type { Relations } from "./relations.js";
-import { call, literal, outputName, type Sql } from "./tree.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Lock, Name, Select, SelectCore, Source, Target } from "../parser/ast.ts";
+import { unqualifiedName } from "../tables/definition.ts";
+import { ROW_KEY, targetRelation } from "../tables/relation.ts";
+import type { Relations } from "./relations.ts";
+import { call, literal, outputName, type Sql } from "./tree.ts";
 
 /** A qualifier that adds the row key to a table's columns. */
 const KEYED = "\0keyed";

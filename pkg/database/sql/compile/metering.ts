@@ -4,9 +4,9 @@
  * when the group ends, even if HAVING discards the group.
  */
 
-import type { CastContext } from "./casts.js";
-import { aggregateCall, selectSql } from "./clauses.js";
-import { call, countNodes, NULL, type Sql, tableOfColumn } from "./tree.js";
+import type { CastContext } from "./casts.ts";
+import { aggregateCall, selectSql } from "./clauses.ts";
+import { call, countNodes, NULL, type Sql, tableOfColumn } from "./tree.ts";
 
 /** The value loses SQLite's JSON subtype: apply `json()` outside. */
 export const meteredInput = (value: Sql): Sql => call("_input", value);

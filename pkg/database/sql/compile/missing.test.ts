@@ -1,7 +1,7 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import { viewRelation } from "../ddl/views.js";
-import { prepareQuery } from "../prepare.js";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import { viewRelation } from "../ddl/views.ts";
+import { prepareQuery } from "../prepare.ts";
 
 const TABLES = Array.from({ length: 70 }, (_, at) => `t t${at}`).join();
 

@@ -2,10 +2,10 @@
  * Errors for names that do not resolve. An object that PostgreSQL has is reported as not supported,
  * with `0A000`; only other names are the user's mistake.
  */
-import { SqlError, unsupported } from "../errors.js";
-import { elementOf, isArray, isText, type SqlType, typeInfo } from "../types/types.js";
-import { distance } from "./coercion.js";
-import * as builtins from "./postgres-builtins.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { elementOf, isArray, isText, type SqlType, typeInfo } from "../types/types.ts";
+import { distance } from "./coercion.ts";
+import * as builtins from "./postgres-builtins.ts";
 
 const wordsOf = (text: string): readonly string[] => text.trim().split(/\s+/);
 const has = (text: string, name: string): boolean => wordsOf(text).includes(name);

@@ -1,5 +1,5 @@
-import { SqlError, unsupported } from "../errors.js";
-import { NAME_BYTES_MAX } from "../types/characters.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { NAME_BYTES_MAX } from "../types/characters.ts";
 import {
   type BaseType,
   elementOf,
@@ -11,16 +11,16 @@ import {
   type SqlType,
   typeInfo,
   widerNumber,
-} from "../types/types.js";
-import { bitwise, calculate, operandType, prefixed, raise } from "./arithmetic.js";
-import { asText, type CastContext, cast, decide } from "./casts.js";
-import { meteredConcatenation } from "./metering.js";
-import { missingOperator } from "./missing.js";
-import { unpadded } from "./padding.js";
-import { temporalComparand } from "./temporal-casts.js";
-import { isTemporal, temporalArithmetic } from "./temporal-operators.js";
-import { call, collated, hasTrait, infix, literal, type Sql, sql, TRAIT } from "./tree.js";
-import type { Typed } from "./typed.js";
+} from "../types/types.ts";
+import { bitwise, calculate, operandType, prefixed, raise } from "./arithmetic.ts";
+import { asText, type CastContext, cast, decide } from "./casts.ts";
+import { meteredConcatenation } from "./metering.ts";
+import { missingOperator } from "./missing.ts";
+import { unpadded } from "./padding.ts";
+import { temporalComparand } from "./temporal-casts.ts";
+import { isTemporal, temporalArithmetic } from "./temporal-operators.ts";
+import { call, collated, hasTrait, infix, literal, type Sql, sql, TRAIT } from "./tree.ts";
+import type { Typed } from "./typed.ts";
 
 const COMPARISONS = new Set(["=", "<>", "<", ">", "<=", ">="]);
 

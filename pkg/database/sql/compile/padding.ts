@@ -2,9 +2,9 @@
  * A `char(n)` value is stored without trailing spaces, and has them in every expression. Comparisons
  * and casts remove them again, which for a column leaves the expression that its index has.
  */
-import { SqlError } from "../errors.js";
-import { withoutPadding } from "../types/characters.js";
-import { call, literal, type Sql } from "./tree.js";
+import { SqlError } from "../errors.ts";
+import { withoutPadding } from "../types/characters.ts";
+import { call, literal, type Sql } from "./tree.ts";
 
 const WIDTH_MAX = 10_485_760;
 

@@ -1,6 +1,6 @@
-import type { Cell } from "../types/arrays.js";
-import type { Sql } from "./tree.js";
-import { quoteText } from "./typed.js";
+import type { Cell } from "../types/arrays.ts";
+import type { Sql } from "./tree.ts";
+import { quoteText } from "./typed.ts";
 
 /** Prints a finished statement for SQLite. */
 export function printSql(node: Sql): string {

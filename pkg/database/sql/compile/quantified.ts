@@ -1,10 +1,10 @@
-import { SqlError } from "../errors.js";
-import type { CastContext } from "./casts.js";
-import { comparable, operate } from "./operators.js";
-import { call, EMPTY, infix, type Sql, sql } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { isVolatile } from "./volatile.js";
-import { watchOf } from "./watch.js";
+import { SqlError } from "../errors.ts";
+import type { CastContext } from "./casts.ts";
+import { comparable, operate } from "./operators.ts";
+import { call, EMPTY, infix, type Sql, sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { isVolatile } from "./volatile.ts";
+import { watchOf } from "./watch.ts";
 
 /** `left operator ANY (items)` or `left operator ALL (items)`. */
 export interface Quantified {

@@ -1,7 +1,7 @@
-import type { Name, Select } from "../parser/ast.js";
-import type { RelationName, TableDefinition } from "../tables/definition.js";
-import type { Sql } from "./tree.js";
-import type { Column } from "./typed.js";
+import type { Name, Select } from "../parser/ast.ts";
+import type { RelationName, TableDefinition } from "../tables/definition.ts";
+import type { Sql } from "./tree.ts";
+import type { Column } from "./typed.ts";
 
 /** The columns of a label's view that a property index covers. */
 export interface IndexedColumns {

@@ -1,20 +1,18 @@
-import { SqlError, unsupported } from "../errors.js";
-import type { Expression, FunctionCall, Name, Ordering, SelectCore } from "../parser/ast.js";
-import type { CastContext } from "./casts.js";
-import type { SortKey } from "./clauses.js";
-import type { IndexedColumns } from "./relations.js";
-import { isSameSql, type Sql, someNode, tableOfColumn } from "./tree.js";
-import type { Column, Typed } from "./typed.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Expression, FunctionCall, Name, Ordering, SelectCore } from "../parser/ast.ts";
+import type { CastContext } from "./casts.ts";
+import type { SortKey } from "./clauses.ts";
+import type { IndexedColumns } from "./relations.ts";
+import { isSameSql, type Sql, someNode, tableOfColumn } from "./tree.ts";
+import type { Column, Typed } from "./typed.ts";
 
 /** A property may be there all the same: who knows the graph looks for it. */
 export class UnknownColumn extends SqlError {
-  constructor(
-    readonly column: Name,
-    message: string,
-    position: number,
-    code = "42703",
-  ) {
+  readonly column: Name;
+
+  constructor(column: Name, message: string, position: number, code = "42703") {
     super(code, message, { position });
+    this.column = column;
   }
 }
 

@@ -1,18 +1,18 @@
 /** Compiles the clauses of one SELECT, after its FROM clause. */
 
-import { SqlError, syntaxError } from "../errors.js";
-import type { Expression, Ordering, SelectCore, Target } from "../parser/ast.js";
-import type { KeyedSelect } from "./adjacency.js";
-import { type SelectClauses, selectSql } from "./clauses.js";
-import { distinctRows, firstOfEach } from "./duplicates.js";
-import type { ExpressionCompiler, Query } from "./expressions.js";
-import { withIndexScans } from "./index-scan.js";
-import { materializeUnindexed } from "./join-indexes.js";
-import { labelOf } from "./labels.js";
-import { checkSortable, sortable } from "./operators.js";
-import type { Scope } from "./scope.js";
-import { withSetFunctions } from "./set-functions.js";
-import { type From, restrict } from "./sources.js";
+import { SqlError, syntaxError } from "../errors.ts";
+import type { Expression, Ordering, SelectCore, Target } from "../parser/ast.ts";
+import type { KeyedSelect } from "./adjacency.ts";
+import { type SelectClauses, selectSql } from "./clauses.ts";
+import { distinctRows, firstOfEach } from "./duplicates.ts";
+import type { ExpressionCompiler, Query } from "./expressions.ts";
+import { withIndexScans } from "./index-scan.ts";
+import { materializeUnindexed } from "./join-indexes.ts";
+import { labelOf } from "./labels.ts";
+import { checkSortable, sortable } from "./operators.ts";
+import type { Scope } from "./scope.ts";
+import { withSetFunctions } from "./set-functions.ts";
+import { type From, restrict } from "./sources.ts";
 import {
   type Block,
   clausesOf,
@@ -20,11 +20,11 @@ import {
   withGrouping,
   withVolatileOutputsLast,
   withWindows,
-} from "./stages.js";
-import { EMPTY, isSameSql, type Sql, sql, verbatim } from "./tree.js";
-import { columnOf, type Typed } from "./typed.js";
-import { isVolatile } from "./volatile.js";
-import { watchedConjuncts } from "./watch.js";
+} from "./stages.ts";
+import { EMPTY, isSameSql, type Sql, sql, verbatim } from "./tree.ts";
+import { columnOf, type Typed } from "./typed.ts";
+import { isVolatile } from "./volatile.ts";
+import { watchedConjuncts } from "./watch.ts";
 
 interface Output extends Typed {
   readonly name: string;

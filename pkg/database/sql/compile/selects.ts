@@ -1,5 +1,5 @@
-import { AccessRecorder } from "../access/statement-access.js";
-import { SqlError, unsupported } from "../errors.js";
+import { AccessRecorder } from "../access/statement-access.ts";
+import { SqlError, unsupported } from "../errors.ts";
 import type {
   CommonTableExpression,
   Expression,
@@ -9,20 +9,20 @@ import type {
   SelectCore,
   SetOperation,
   Values,
-} from "../parser/ast.js";
-import type { SqlType } from "../types/types.js";
-import type { KeyedSelect } from "./adjacency.js";
-import { type CastContext, cast, decide } from "./casts.js";
-import { outputNames, type SelectClauses, selectSql } from "./clauses.js";
-import { setOperationSql, withCollations } from "./duplicates.js";
-import { ExpressionCompiler, type Query } from "./expressions.js";
-import { lockedRows, withKeyed, withoutAggregates } from "./locked-rows.js";
-import { meteredRecursion } from "./metering.js";
-import { checkSortable, sortable } from "./operators.js";
-import { inStoredView, type Relations } from "./relations.js";
-import { isSpelled, Scope } from "./scope.js";
-import { type CoreInput, compileCore, outputIndex } from "./select-core.js";
-import { compileFrom, type KnownQuery } from "./sources.js";
+} from "../parser/ast.ts";
+import type { SqlType } from "../types/types.ts";
+import type { KeyedSelect } from "./adjacency.ts";
+import { type CastContext, cast, decide } from "./casts.ts";
+import { outputNames, type SelectClauses, selectSql } from "./clauses.ts";
+import { setOperationSql, withCollations } from "./duplicates.ts";
+import { ExpressionCompiler, type Query } from "./expressions.ts";
+import { lockedRows, withKeyed, withoutAggregates } from "./locked-rows.ts";
+import { meteredRecursion } from "./metering.ts";
+import { checkSortable, sortable } from "./operators.ts";
+import { inStoredView, type Relations } from "./relations.ts";
+import { isSpelled, Scope } from "./scope.ts";
+import { type CoreInput, compileCore, outputIndex } from "./select-core.ts";
+import { compileFrom, type KnownQuery } from "./sources.ts";
 import {
   hasTrait,
   integerOf,
@@ -34,17 +34,17 @@ import {
   sql,
   TRAIT,
   verbatim,
-} from "./tree.js";
-import { type Column, columnOf, type Typed } from "./typed.js";
-import { resolvedType, unified } from "./unify.js";
-import { isVolatile } from "./volatile.js";
-import { rowArgumentsIn } from "./whole-rows.js";
+} from "./tree.ts";
+import { type Column, columnOf, type Typed } from "./typed.ts";
+import { resolvedType, unified } from "./unify.ts";
+import { isVolatile } from "./volatile.ts";
+import { rowArgumentsIn } from "./whole-rows.ts";
 import {
   checkRecursiveTerm,
   definitionsOf,
   type NamedQuery,
   referencesIn,
-} from "./with-queries.js";
+} from "./with-queries.ts";
 
 type Coerce = CoreInput["coerce"];
 const AS_IS: Coerce = (value) => value;

@@ -1,9 +1,9 @@
 /** Set-returning functions in a select list. They become a FROM item after grouping and windows. */
-import { unsupported } from "../errors.js";
-import { ZIP_COLUMNS_MAX } from "../functions/set-returning.js";
-import { meteredArray } from "./metering.js";
-import { type Block, mapTerms, termsOf } from "./stages.js";
-import type { Rows } from "./table-functions.js";
+import { unsupported } from "../errors.ts";
+import { ZIP_COLUMNS_MAX } from "../functions/set-returning.ts";
+import { meteredArray } from "./metering.ts";
+import { type Block, mapTerms, termsOf } from "./stages.ts";
+import type { Rows } from "./table-functions.ts";
 import {
   columnRef,
   hasTrait,
@@ -16,9 +16,9 @@ import {
   sql,
   TRAIT,
   verbatim,
-} from "./tree.js";
-import type { Typed } from "./typed.js";
-import { watchOf } from "./watch.js";
+} from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { watchOf } from "./watch.ts";
 
 /** The placeholder for the current row of such a call. */
 export function setValue({ sql: rows, columns }: Rows, name: string, position: number): Typed {

@@ -1,16 +1,16 @@
-import type { AccessRecorder } from "../access/statement-access.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { Alias, Expression, Name, Select, Source } from "../parser/ast.js";
-import { primaryKeyOf, unqualifiedName } from "../tables/definition.js";
-import { isNumber, isOid } from "../types/types.js";
-import { type KeyedSelect, withNodeKeys } from "./adjacency.js";
-import { aggregateCall, selectSql } from "./clauses.js";
-import type { ExpressionCompiler, Query } from "./expressions.js";
-import { leftJoinLookups } from "./join-indexes.js";
-import { joinUsing } from "./join-using.js";
-import { meteredGroup, meteredInput } from "./metering.js";
-import { padded } from "./padding.js";
-import type { Relation, Relations } from "./relations.js";
+import type { AccessRecorder } from "../access/statement-access.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Alias, Expression, Name, Select, Source } from "../parser/ast.ts";
+import { primaryKeyOf, unqualifiedName } from "../tables/definition.ts";
+import { isNumber, isOid } from "../types/types.ts";
+import { type KeyedSelect, withNodeKeys } from "./adjacency.ts";
+import { aggregateCall, selectSql } from "./clauses.ts";
+import type { ExpressionCompiler, Query } from "./expressions.ts";
+import { leftJoinLookups } from "./join-indexes.ts";
+import { joinUsing } from "./join-using.ts";
+import { meteredGroup, meteredInput } from "./metering.ts";
+import { padded } from "./padding.ts";
+import type { Relation, Relations } from "./relations.ts";
 import {
   expand,
   type Field,
@@ -20,9 +20,9 @@ import {
   type Scope,
   shownFields,
   type Table,
-} from "./scope.js";
-import { zipped } from "./set-functions.js";
-import { givesRows, type Rows, rowsOf } from "./table-functions.js";
+} from "./scope.ts";
+import { zipped } from "./set-functions.ts";
+import { givesRows, type Rows, rowsOf } from "./table-functions.ts";
 import {
   call as callSql,
   columnRef,
@@ -35,10 +35,10 @@ import {
   sql,
   tableOfColumn,
   verbatim,
-} from "./tree.js";
-import { type Column, columnOf, type Typed } from "./typed.js";
-import { unflattened } from "./volatile.js";
-import { watchedConjuncts, watchOf } from "./watch.js";
+} from "./tree.ts";
+import { type Column, columnOf, type Typed } from "./typed.ts";
+import { unflattened } from "./volatile.ts";
+import { watchedConjuncts, watchOf } from "./watch.ts";
 
 /** Part of a FROM clause in SQLite, and what can be named in it. */
 export interface From {

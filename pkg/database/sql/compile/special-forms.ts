@@ -1,13 +1,13 @@
 /** Functions that no signature can describe: they are variadic or have their own typing rules. */
-import { SqlError, unsupported } from "../errors.js";
-import { isArray, isInteger, isNumber, isText, typeInfo } from "../types/types.js";
-import { asText, type CastContext, cast, decide, type SpecialForm } from "./casts.js";
-import { JSON_FORMS } from "./json-constructors.js";
-import { meteredOperand } from "./metering.js";
-import { checkSortable, comparable, comparisonType, sortable } from "./operators.js";
-import { call, chain, hasTrait, isSameSql, list, literal, type Sql, sql, TRAIT } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { unified } from "./unify.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { isArray, isInteger, isNumber, isText, typeInfo } from "../types/types.ts";
+import { asText, type CastContext, cast, decide, type SpecialForm } from "./casts.ts";
+import { JSON_FORMS } from "./json-constructors.ts";
+import { meteredOperand } from "./metering.ts";
+import { checkSortable, comparable, comparisonType, sortable } from "./operators.ts";
+import { call, chain, hasTrait, isSameSql, list, literal, type Sql, sql, TRAIT } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { unified } from "./unify.ts";
 
 /** GREATEST and LEAST ignore NULL. */
 const extreme =

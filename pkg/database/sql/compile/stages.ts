@@ -10,7 +10,7 @@ import {
   type SelectClauses,
   type SortKey,
   selectSql,
-} from "./clauses.js";
+} from "./clauses.ts";
 import {
   columnRef,
   hasTrait,
@@ -23,9 +23,9 @@ import {
   TRAIT,
   tableOfColumn,
   verbatim,
-} from "./tree.js";
-import { isVolatile, unflattened } from "./volatile.js";
-import { unpropagated, watchOf } from "./watch.js";
+} from "./tree.ts";
+import { isVolatile, unflattened } from "./volatile.ts";
+import { unpropagated, watchOf } from "./watch.ts";
 
 /** A source of rows, with the expressions that remain to be evaluated for each. */
 export interface Block {

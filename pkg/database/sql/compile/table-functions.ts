@@ -1,12 +1,12 @@
-import { unsupported } from "../errors.js";
-import { RESERVED } from "../parser/token-cursor.js";
-import { elementOf, isArray, type SqlType } from "../types/types.js";
-import { flattened } from "./arrays.js";
-import { type CastContext, cast, decide, numberLiteral } from "./casts.js";
-import { missingFunction } from "./missing.js";
-import { commonType } from "./operators.js";
-import { call, integerOf, literal, type Sql, sql } from "./tree.js";
-import type { Column, Typed } from "./typed.js";
+import { unsupported } from "../errors.ts";
+import { RESERVED } from "../parser/token-cursor.ts";
+import { elementOf, isArray, type SqlType } from "../types/types.ts";
+import { flattened } from "./arrays.ts";
+import { type CastContext, cast, decide, numberLiteral } from "./casts.ts";
+import { missingFunction } from "./missing.ts";
+import { commonType } from "./operators.ts";
+import { call, integerOf, literal, type Sql, sql } from "./tree.ts";
+import type { Column, Typed } from "./typed.ts";
 
 /** Rows that a function gives: a table-valued function of SQLite, and how its columns are read. */
 export interface Rows {

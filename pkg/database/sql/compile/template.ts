@@ -2,8 +2,8 @@
  * Parses the SQLite expression of a function signature. `$1`, `$2`, … stand for the arguments, and
  * `#` after an opening parenthesis marks the call that takes DISTINCT, FILTER and OVER.
  */
-import { type AggregateClauses, aggregateCall } from "./clauses.js";
-import { call, list, type Sql, sql, verbatim } from "./tree.js";
+import { type AggregateClauses, aggregateCall } from "./clauses.ts";
+import { call, list, type Sql, sql, verbatim } from "./tree.ts";
 
 export type Template = (args: readonly Sql[], clauses: AggregateClauses) => Sql;
 

@@ -1,5 +1,5 @@
-import type { SqlType } from "../types/types.js";
-import { call, type Sql } from "./tree.js";
+import type { SqlType } from "../types/types.ts";
+import { call, type Sql } from "./tree.ts";
 
 /** The functions that each cast applies, in order. `timestamptz` goes through the session's zone. */
 const CASTS: Readonly<Record<string, readonly string[]>> = {

@@ -1,10 +1,10 @@
 /** The arithmetic operators of the date, time and interval types. */
-import { SqlError } from "../errors.js";
-import { type SqlType, typeInfo } from "../types/types.js";
-import { type CastContext, cast } from "./casts.js";
-import { distance } from "./coercion.js";
-import { parseTemplate } from "./template.js";
-import type { Typed } from "./typed.js";
+import { SqlError } from "../errors.ts";
+import { type SqlType, typeInfo } from "../types/types.ts";
+import { type CastContext, cast } from "./casts.ts";
+import { distance } from "./coercion.ts";
+import { parseTemplate } from "./template.ts";
+import type { Typed } from "./typed.ts";
 
 /** Among equally good operators the first wins. Those of `+` and `*` also take swapped operands. */
 const DEFINITIONS = `

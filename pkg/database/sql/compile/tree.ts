@@ -3,9 +3,9 @@
  * `printSql` turns the finished one into text. A value from the user enters a tree only as a
  * `literal` node, so it cannot be mistaken for syntax.
  */
-import { SqlError } from "../errors.js";
-import { VOLATILE_FUNCTIONS } from "../functions/session-calls.js";
-import type { Cell } from "../types/arrays.js";
+import { SqlError } from "../errors.ts";
+import { VOLATILE_FUNCTIONS } from "../functions/session-calls.ts";
+import type { Cell } from "../types/arrays.ts";
 
 interface Node<Kind, Value> {
   readonly kind: Kind;

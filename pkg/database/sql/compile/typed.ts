@@ -1,6 +1,6 @@
-import type { StoredLiteral } from "../parser/stored-literal.js";
-import type { SqlType } from "../types/types.js";
-import type { Sql } from "./tree.js";
+import type { StoredLiteral } from "../parser/stored-literal.ts";
+import type { SqlType } from "../types/types.ts";
+import type { Sql } from "./tree.ts";
 
 /** A compiled expression with its PostgreSQL type. */
 export interface Typed {

@@ -1,9 +1,9 @@
-import { SqlError } from "../errors.js";
-import { isText, type SqlType, typeInfo } from "../types/types.js";
-import { type CastContext, cast } from "./casts.js";
-import { commonType } from "./operators.js";
-import type { Sql } from "./tree.js";
-import type { Typed } from "./typed.js";
+import { SqlError } from "../errors.ts";
+import { isText, type SqlType, typeInfo } from "../types/types.ts";
+import { type CastContext, cast } from "./casts.ts";
+import { commonType } from "./operators.ts";
+import type { Sql } from "./tree.ts";
+import type { Typed } from "./typed.ts";
 
 /** `text` converts implicitly to `varchar`, `char(n)` and `name`, and back, so the first one wins. */
 export function resolvedType(first: SqlType, second: SqlType): SqlType | undefined {

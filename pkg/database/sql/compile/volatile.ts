@@ -1,4 +1,4 @@
-import type { Table } from "./scope.js";
+import type { Table } from "./scope.ts";
 import {
   call,
   countNodes,
@@ -10,8 +10,8 @@ import {
   sql,
   TRAIT,
   verbatim,
-} from "./tree.js";
-import type { Typed } from "./typed.js";
+} from "./tree.ts";
+import type { Typed } from "./typed.ts";
 
 /** Whether generated SQL may give another value each time it is evaluated. */
 export const isVolatile = (node: Sql): boolean => hasTrait(node, TRAIT.volatile);

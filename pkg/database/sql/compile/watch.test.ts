@@ -1,5 +1,5 @@
 import { afterAll, afterEach, beforeAll, describe, expect, it } from "vitest";
-import { EngineFixture, seededChoice } from "../../../../test/support/sql/engine-fixture.js";
+import { EngineFixture, seededChoice } from "../../../../test/support/sql/engine-fixture.ts";
 
 const ROWS = 12;
 let engine: EngineFixture;

@@ -4,9 +4,9 @@
  * its columns are available, and the conditions of one loop in the order written. One leading call
  * per table, each depending on only that table, therefore runs in every iteration of every loop.
  */
-import type { Expression } from "../parser/ast.js";
-import type { Scope, Table } from "./scope.js";
-import { type Sql, sql } from "./tree.js";
+import type { Expression } from "../parser/ast.ts";
+import type { Scope, Table } from "./scope.ts";
+import { type Sql, sql } from "./tree.ts";
 
 /** The CASE ties the call to the table's loop without evaluating the column, which could fail. */
 export const watchOf = ({ anchor }: Pick<Table, "anchor">): Sql =>

@@ -1,6 +1,6 @@
 /** A table's whole row as a value. It is NULL only where an outer join has found no row. */
-import type { Expression, Name, Select } from "../parser/ast.js";
-import { list, type Sql, sql } from "./tree.js";
+import type { Expression, Name, Select } from "../parser/ast.ts";
+import { list, type Sql, sql } from "./tree.ts";
 
 const ROW_FUNCTIONS = new Set([
   "row_to_json",

@@ -1,16 +1,16 @@
 /** Window definitions, and the window functions whose arguments SQLite treats differently. */
-import { SqlError, unsupported } from "../errors.js";
-import type { Frame, FrameBound, Name, Window } from "../parser/ast.js";
-import { numericSign, numericUnits } from "../types/numeric.js";
-import { isInteger, type SqlType, typeInfo } from "../types/types.js";
-import { type CastContext, cast } from "./casts.js";
-import { type AggregateClauses, aggregateCall, type WindowClauses } from "./clauses.js";
-import { distance } from "./coercion.js";
-import { checkSortable, sortable } from "./operators.js";
-import { type Compiler, Scope } from "./scope.js";
-import { call, hasTrait, integerOf, literal, type Sql, sql, TRAIT, verbatim } from "./tree.js";
-import type { Typed } from "./typed.js";
-import { unified } from "./unify.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Frame, FrameBound, Name, Window } from "../parser/ast.ts";
+import { numericSign, numericUnits } from "../types/numeric.ts";
+import { isInteger, type SqlType, typeInfo } from "../types/types.ts";
+import { type CastContext, cast } from "./casts.ts";
+import { type AggregateClauses, aggregateCall, type WindowClauses } from "./clauses.ts";
+import { distance } from "./coercion.ts";
+import { checkSortable, sortable } from "./operators.ts";
+import { type Compiler, Scope } from "./scope.ts";
+import { call, hasTrait, integerOf, literal, type Sql, sql, TRAIT, verbatim } from "./tree.ts";
+import type { Typed } from "./typed.ts";
+import { unified } from "./unify.ts";
 
 const invalid = (message: string, position: number) => new SqlError("42P20", message, { position });
 

@@ -1,9 +1,9 @@
-import { SqlError, unsupported } from "../errors.js";
-import type { Select } from "../parser/ast.js";
-import { typeInfo } from "../types/types.js";
-import type { Query } from "./expressions.js";
-import { countNodes, EMPTY, list, type Sql, sql } from "./tree.js";
-import { unflattened } from "./volatile.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Select } from "../parser/ast.ts";
+import { typeInfo } from "../types/types.ts";
+import type { Query } from "./expressions.ts";
+import { countNodes, EMPTY, list, type Sql, sql } from "./tree.ts";
+import { unflattened } from "./volatile.ts";
 
 /** A compiled common table expression. */
 export interface NamedQuery {

@@ -1,11 +1,11 @@
-import { assign } from "../compile/casts.js";
-import { isSpelled } from "../compile/scope.js";
-import { NULL } from "../compile/tree.js";
-import { defaultOf } from "../dml/compile.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { AlterAction, Name } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { columnsIn } from "../parser/walk.js";
+import { assign } from "../compile/casts.ts";
+import { isSpelled } from "../compile/scope.ts";
+import { NULL } from "../compile/tree.ts";
+import { defaultOf } from "../dml/compile.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { AlterAction, Name } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { columnsIn } from "../parser/walk.ts";
 import {
   indexExpressionsOf,
   indexesOf,
@@ -17,9 +17,9 @@ import {
   type TableDefinition,
   type TableIndex,
   type VersionedTable,
-} from "../tables/definition.js";
-import { checkKeyColumn, ENCODED_NULL, encodeValue } from "../tables/row-codec.js";
-import { typeInfo } from "../types/types.js";
+} from "../tables/definition.ts";
+import { checkKeyColumn, ENCODED_NULL, encodeValue } from "../tables/row-codec.ts";
+import { typeInfo } from "../types/types.ts";
 import {
   alterIdentity,
   checkCalledSequences,
@@ -27,7 +27,7 @@ import {
   sequenceOfColumn,
   updateOwnedSequences,
   withDefault,
-} from "./column-sequences.js";
+} from "./column-sequences.ts";
 import {
   checkComparable,
   columnType,
@@ -35,7 +35,7 @@ import {
   newColumn,
   withConstraint,
   withPrimary,
-} from "./constraints.js";
+} from "./constraints.ts";
 import {
   checkNameIsFree,
   constraintContext,
@@ -43,18 +43,18 @@ import {
   type DdlContext,
   undefinedColumn,
   wrongKind,
-} from "./context.js";
-import { checkDependentViews } from "./dependent-views.js";
-import { checkIndexExpressions } from "./index-expressions.js";
-import { pinViewColumns } from "./pin-view-columns.js";
-import { putTable } from "./put-table.js";
-import { withQualifiedSequences } from "./qualified-names.js";
-import { registerReferences, unregisterReferences, withoutReferencesTo } from "./references.js";
-import { renamedExpression } from "./rename-in-expression.js";
-import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.js";
-import { sequenceType } from "./sequence-options.js";
-import { guardRows } from "./table-locks.js";
-import { checkExpressions, validateExistingRows } from "./validate-rows.js";
+} from "./context.ts";
+import { checkDependentViews } from "./dependent-views.ts";
+import { checkIndexExpressions } from "./index-expressions.ts";
+import { pinViewColumns } from "./pin-view-columns.ts";
+import { putTable } from "./put-table.ts";
+import { withQualifiedSequences } from "./qualified-names.ts";
+import { registerReferences, unregisterReferences, withoutReferencesTo } from "./references.ts";
+import { renamedExpression } from "./rename-in-expression.ts";
+import { type RewrittenColumn, rewriteRows } from "./rewrite-rows.ts";
+import { sequenceType } from "./sequence-options.ts";
+import { guardRows } from "./table-locks.ts";
+import { checkExpressions, validateExistingRows } from "./validate-rows.ts";
 
 type Of<K extends AlterAction["kind"]> = Extract<AlterAction, { readonly kind: K }>;
 

@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import type { AlterAction, ConstraintSpec, SequenceSpec } from "../parser/ast.js";
+import { SqlError } from "../errors.ts";
+import type { AlterAction, ConstraintSpec, SequenceSpec } from "../parser/ast.ts";
 import {
   SEQUENCES,
   storedName,
@@ -7,13 +7,13 @@ import {
   type TableColumn,
   type TableDefinition,
   unqualifiedName,
-} from "../tables/definition.js";
-import { decodeDefinition } from "../tables/definition-codec.js";
-import { type Sequence, sequenceCallsIn, sequencesOf } from "../tables/sequence.js";
-import { generatedName } from "./constraints.js";
-import { checkNameIsFree, type DdlContext, isNameTaken } from "./context.js";
-import { sequenceType, withOptions } from "./sequence-options.js";
-import { changeOptions, putSequence, removeSequence } from "./sequences.js";
+} from "../tables/definition.ts";
+import { decodeDefinition } from "../tables/definition-codec.ts";
+import { type Sequence, sequenceCallsIn, sequencesOf } from "../tables/sequence.ts";
+import { generatedName } from "./constraints.ts";
+import { checkNameIsFree, type DdlContext, isNameTaken } from "./context.ts";
+import { sequenceType, withOptions } from "./sequence-options.ts";
+import { changeOptions, putSequence, removeSequence } from "./sequences.ts";
 
 /** The sequences that a table's columns own, including the statement's changes so far. */
 export function ownedSequences(table: TableDefinition, ddl: DdlContext): readonly Sequence[] {

@@ -1,25 +1,25 @@
-import { PUBLIC_COMMENT } from "../catalog/oids.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { CommentCommand } from "../parser/ast.js";
+import { PUBLIC_COMMENT } from "../catalog/oids.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { CommentCommand } from "../parser/ast.ts";
 import {
   schemaDefinition,
   TABLES,
   type TableDefinition,
   type TableIndex,
-} from "../tables/definition.js";
-import { encodeDefinition } from "../tables/definition-codec.js";
-import type { Sequence } from "../tables/sequence.js";
-import { constraintNames } from "./constraints.js";
+} from "../tables/definition.ts";
+import { encodeDefinition } from "../tables/definition-codec.ts";
+import type { Sequence } from "../tables/sequence.ts";
+import { constraintNames } from "./constraints.ts";
 import {
   type DdlContext,
   findTables,
   resolveName,
   undefinedColumn,
   undefinedSchema,
-} from "./context.js";
-import { findIndexTable, withIndexChange } from "./indexes.js";
-import { putTable } from "./put-table.js";
-import { findSequence, putSequence } from "./sequences.js";
+} from "./context.ts";
+import { findIndexTable, withIndexChange } from "./indexes.ts";
+import { putTable } from "./put-table.ts";
+import { findSequence, putSequence } from "./sequences.ts";
 
 export function setComment(command: CommentCommand, ddl: DdlContext): void {
   const { target, path, position } = command;

@@ -1,9 +1,9 @@
-import { type CastContext, rejectRowType, typeOf } from "../compile/casts.js";
-import { distance } from "../compile/coercion.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { ColumnSpec, ConstraintSpec, IndexOptions, Name, TypeRef } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { columnsIn } from "../parser/walk.js";
+import { type CastContext, rejectRowType, typeOf } from "../compile/casts.ts";
+import { distance } from "../compile/coercion.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { ColumnSpec, ConstraintSpec, IndexOptions, Name, TypeRef } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { columnsIn } from "../parser/walk.ts";
 import {
   type ForeignKey,
   indexesOf,
@@ -12,10 +12,10 @@ import {
   type TableColumn,
   type TableDefinition,
   unqualifiedName,
-} from "../tables/definition.js";
-import { checkKeyColumn } from "../tables/row-codec.js";
-import { checkNumericModifiers } from "../types/modifiers.js";
-import { elementOf, isText, type SqlType, typeInfo } from "../types/types.js";
+} from "../tables/definition.ts";
+import { checkKeyColumn } from "../tables/row-codec.ts";
+import { checkNumericModifiers } from "../types/modifiers.ts";
+import { elementOf, isText, type SqlType, typeInfo } from "../types/types.ts";
 
 export interface ConstraintContext {
   /** A never-used name: `t` for tables and sequences, `u` for unique and foreign keys. */

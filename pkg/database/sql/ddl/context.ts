@@ -1,18 +1,18 @@
-import type { Catalog } from "../catalog/catalog.js";
-import type { CastContext } from "../compile/casts.js";
-import { resolveWritable } from "../dml/compile.js";
-import type { RowSource, WriteSetBuilder } from "../dml/write-set.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { DropCommand, Name } from "../parser/ast.js";
+import type { Catalog } from "../catalog/catalog.ts";
+import type { CastContext } from "../compile/casts.ts";
+import { resolveWritable } from "../dml/compile.ts";
+import type { RowSource, WriteSetBuilder } from "../dml/write-set.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { DropCommand, Name } from "../parser/ast.ts";
 import {
   indexesOf,
   storedName,
   TABLES,
   type TableDefinition,
   type VersionedTable,
-} from "../tables/definition.js";
-import { decodeDefinition } from "../tables/definition-codec.js";
-import type { ConstraintContext } from "./constraints.js";
+} from "../tables/definition.ts";
+import { decodeDefinition } from "../tables/definition-codec.ts";
+import type { ConstraintContext } from "./constraints.ts";
 
 export interface DdlContext extends Pick<ConstraintContext, "newKeyspace"> {
   readonly relations: Catalog;

@@ -1,9 +1,9 @@
-import { unsupported } from "../errors.js";
-import type { AlterAction } from "../parser/ast.js";
-import { primaryKeyOf, type TableDefinition } from "../tables/definition.js";
-import { type DdlContext, dependentObjects } from "./context.js";
-import { dropRelations } from "./drop.js";
-import { analyzeView, bindsEqually, namesColumn, withColumnNames } from "./view-analysis.js";
+import { unsupported } from "../errors.ts";
+import type { AlterAction } from "../parser/ast.ts";
+import { primaryKeyOf, type TableDefinition } from "../tables/definition.ts";
+import { type DdlContext, dependentObjects } from "./context.ts";
+import { dropRelations } from "./drop.ts";
+import { analyzeView, bindsEqually, namesColumn, withColumnNames } from "./view-analysis.ts";
 
 /**
  * Rejects an ALTER TABLE action that would break a view, or with CASCADE drops the view. A view is

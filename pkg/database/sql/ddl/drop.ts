@@ -1,18 +1,18 @@
-import { unsupported } from "../errors.js";
-import type { DdlCommand, DropCommand } from "../parser/ast.js";
-import { TABLES, type TableDefinition, type VersionedTable } from "../tables/definition.js";
-import { updateOwnedSequences } from "./column-sequences.js";
+import { unsupported } from "../errors.ts";
+import type { DdlCommand, DropCommand } from "../parser/ast.ts";
+import { TABLES, type TableDefinition, type VersionedTable } from "../tables/definition.ts";
+import { updateOwnedSequences } from "./column-sequences.ts";
 import {
   currentTable,
   type DdlContext,
   dependentObjects,
   findTables,
   undefinedSchema,
-} from "./context.js";
-import { putTable } from "./put-table.js";
-import { unregisterReferences } from "./references.js";
-import { removeSequence } from "./sequences.js";
-import { guardRows } from "./table-locks.js";
+} from "./context.ts";
+import { putTable } from "./put-table.ts";
+import { unregisterReferences } from "./references.ts";
+import { removeSequence } from "./sequences.ts";
+import { guardRows } from "./table-locks.ts";
 
 /** DROP TABLE and DROP VIEW. */
 export function dropTables(command: DropCommand, ddl: DdlContext): void {

@@ -1,16 +1,16 @@
-import { SqlError, unsupported } from "../errors.js";
-import type { AlterAction, CreateView, DdlCommand } from "../parser/ast.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { AlterAction, CreateView, DdlCommand } from "../parser/ast.ts";
 import {
   schemaDefinition,
   TABLES,
   type TableDefinition,
   type VersionedTable,
-} from "../tables/definition.js";
-import { encodeDefinition } from "../tables/definition-codec.js";
-import { alterTable } from "./alter-table.js";
-import { checkCalledSequences, defineColumnSequence } from "./column-sequences.js";
-import { setComment } from "./comments.js";
-import { newColumn, withConstraint } from "./constraints.js";
+} from "../tables/definition.ts";
+import { encodeDefinition } from "../tables/definition-codec.ts";
+import { alterTable } from "./alter-table.ts";
+import { checkCalledSequences, defineColumnSequence } from "./column-sequences.ts";
+import { setComment } from "./comments.ts";
+import { newColumn, withConstraint } from "./constraints.ts";
 import {
   checkNameIsFree,
   constraintContext,
@@ -22,24 +22,24 @@ import {
   resolveTarget,
   schemaExists,
   undefinedSchema,
-} from "./context.js";
-import { dependentViews, dropSchemas, dropTables } from "./drop.js";
-import { createIndex, dropIndex, renameIndex } from "./indexes.js";
-import { pinViewColumns } from "./pin-view-columns.js";
-import { putTable } from "./put-table.js";
-import { withQualifiedSequences } from "./qualified-names.js";
-import { registerReferences } from "./references.js";
+} from "./context.ts";
+import { dependentViews, dropSchemas, dropTables } from "./drop.ts";
+import { createIndex, dropIndex, renameIndex } from "./indexes.ts";
+import { pinViewColumns } from "./pin-view-columns.ts";
+import { putTable } from "./put-table.ts";
+import { withQualifiedSequences } from "./qualified-names.ts";
+import { registerReferences } from "./references.ts";
 import {
   alterSequence,
   createSequence,
   dropSequence,
   findSequence,
   renameSequence,
-} from "./sequences.js";
-import { lockChangedDefinitions, lockModeOf } from "./table-locks.js";
-import { truncateTables } from "./truncate.js";
-import { checkExpressions } from "./validate-rows.js";
-import { newView } from "./views.js";
+} from "./sequences.ts";
+import { lockChangedDefinitions, lockModeOf } from "./table-locks.ts";
+import { truncateTables } from "./truncate.ts";
+import { checkExpressions } from "./validate-rows.ts";
+import { newView } from "./views.ts";
 
 type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }>;
 

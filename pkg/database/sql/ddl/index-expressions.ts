@@ -1,17 +1,17 @@
-import { oneNamed } from "../compile/scope.js";
-import { prepareIndexKeys } from "../dml/row-expressions.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { Expression, Name } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { columnsIn, nodesOf } from "../parser/walk.js";
+import { oneNamed } from "../compile/scope.ts";
+import { prepareIndexKeys } from "../dml/row-expressions.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Expression, Name } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { columnsIn, nodesOf } from "../parser/walk.ts";
 import {
   indexExpressionsOf,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
-} from "../tables/definition.js";
-import { checkKeyColumn } from "../tables/row-codec.js";
-import type { DdlContext } from "./context.js";
+} from "../tables/definition.ts";
+import { checkKeyColumn } from "../tables/row-codec.ts";
+import type { DdlContext } from "./context.ts";
 
 const IMMUTABLE_FUNCTIONS: ReadonlySet<string> = new Set(
   `lower upper initcap length char_length character_length octet_length substr substring left right

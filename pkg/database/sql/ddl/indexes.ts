@@ -1,7 +1,7 @@
-import { resolveWritable } from "../dml/compile.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { DdlCommand, DropCommand, IndexKeySpec, Name } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
+import { resolveWritable } from "../dml/compile.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { DdlCommand, DropCommand, IndexKeySpec, Name } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
 import {
   type IndexKey,
   isInexactNumeric,
@@ -11,15 +11,15 @@ import {
   type TableDefinition,
   type TableIndex,
   type VersionedTable,
-} from "../tables/definition.js";
-import { checkKeyColumn } from "../tables/row-codec.js";
+} from "../tables/definition.ts";
+import { checkKeyColumn } from "../tables/row-codec.ts";
 import {
   columnOrdinals,
   generatedName,
   includedColumns,
   newIndexStorageName,
   nullsOption,
-} from "./constraints.js";
+} from "./constraints.ts";
 import {
   checkNameIsFree,
   currentTable,
@@ -28,12 +28,12 @@ import {
   resolveName,
   tableOfIndex,
   wrongKind,
-} from "./context.js";
-import { checkIndexExpressions } from "./index-expressions.js";
-import { putTable } from "./put-table.js";
-import { withoutReferencesTo } from "./references.js";
-import { lockModeOf } from "./table-locks.js";
-import { validateExistingRows } from "./validate-rows.js";
+} from "./context.ts";
+import { checkIndexExpressions } from "./index-expressions.ts";
+import { putTable } from "./put-table.ts";
+import { withoutReferencesTo } from "./references.ts";
+import { lockModeOf } from "./table-locks.ts";
+import { validateExistingRows } from "./validate-rows.ts";
 
 type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }>;
 

@@ -1,17 +1,17 @@
-import { identifier } from "../catalog/deparse.js";
-import { isNamed } from "../compile/scope.js";
-import { unsupported } from "../errors.js";
-import { tokenize } from "../parser/lexer.js";
-import { TABLES, type TableDefinition } from "../tables/definition.js";
-import type { DdlContext } from "./context.js";
-import { putTable } from "./put-table.js";
+import { identifier } from "../catalog/deparse.ts";
+import { isNamed } from "../compile/scope.ts";
+import { unsupported } from "../errors.ts";
+import { tokenize } from "../parser/lexer.ts";
+import { TABLES, type TableDefinition } from "../tables/definition.ts";
+import type { DdlContext } from "./context.ts";
+import { putTable } from "./put-table.ts";
 import {
   analyzeView,
   bindsEqually,
   namesColumn,
   type TableReference,
   withUnnamedColumns,
-} from "./view-analysis.js";
+} from "./view-analysis.ts";
 
 interface AddedColumns {
   readonly before: TableDefinition;

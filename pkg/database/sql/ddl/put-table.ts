@@ -1,4 +1,4 @@
-import type { WriteSetBuilder } from "../dml/write-set.js";
+import type { WriteSetBuilder } from "../dml/write-set.ts";
 import {
   INDEX_DEFINITIONS,
   indexesOf,
@@ -6,8 +6,8 @@ import {
   keyspacesOf,
   TABLES,
   type TableDefinition,
-} from "../tables/definition.js";
-import { encodeDefinition } from "../tables/definition-codec.js";
+} from "../tables/definition.ts";
+import { encodeDefinition } from "../tables/definition-codec.ts";
 
 /** The entries that declare a table's keyspaces and indexes to the storage layer, by name. */
 function storageDefinitions(table: TableDefinition): ReadonlyMap<string, string> {

@@ -1,7 +1,7 @@
-import type { Catalog } from "../catalog/catalog.js";
-import { quoteName } from "../catalog/search-path.js";
-import { tokenize } from "../parser/lexer.js";
-import type { TableDefinition } from "../tables/definition.js";
+import type { Catalog } from "../catalog/catalog.ts";
+import { quoteName } from "../catalog/search-path.ts";
+import { tokenize } from "../parser/lexer.ts";
+import type { TableDefinition } from "../tables/definition.ts";
 
 /** An unqualified relation name in the text of a view, and the schema in which it was found. */
 export interface Binding {

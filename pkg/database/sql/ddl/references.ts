@@ -1,7 +1,7 @@
-import type { TableDefinition, UniqueIndex } from "../tables/definition.js";
-import { withReferrer } from "./constraints.js";
-import { currentTable, type DdlContext, dependentObjects } from "./context.js";
-import { putTable } from "./put-table.js";
+import type { TableDefinition, UniqueIndex } from "../tables/definition.ts";
+import { withReferrer } from "./constraints.ts";
+import { currentTable, type DdlContext, dependentObjects } from "./context.ts";
+import { putTable } from "./put-table.ts";
 
 /**
  * Records the table in the definition of each table that its foreign keys reference, so that writes

@@ -1,7 +1,7 @@
-import type { Name } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { tokenize } from "../parser/lexer.js";
-import { columnsIn } from "../parser/walk.js";
+import type { Name } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { tokenize } from "../parser/lexer.ts";
+import { columnsIn } from "../parser/walk.ts";
 
 /**
  * Rewrites the column and table names in the source text of an expression.

@@ -1,13 +1,13 @@
-import { AssignmentMismatch } from "../compile/casts.js";
-import { selectRows } from "../dml/compile.js";
-import { executeDml } from "../dml/execute.js";
-import { SqlError } from "../errors.js";
-import type { Expression } from "../parser/ast.js";
-import { SEQUENCES, type TableDefinition, type VersionedTable } from "../tables/definition.js";
-import { encodeCounter } from "../tables/sequence.js";
-import { ownedSequences } from "./column-sequences.js";
-import type { DdlContext } from "./context.js";
-import { checkExpressions } from "./validate-rows.js";
+import { AssignmentMismatch } from "../compile/casts.ts";
+import { selectRows } from "../dml/compile.ts";
+import { executeDml } from "../dml/execute.ts";
+import { SqlError } from "../errors.ts";
+import type { Expression } from "../parser/ast.ts";
+import { SEQUENCES, type TableDefinition, type VersionedTable } from "../tables/definition.ts";
+import { encodeCounter } from "../tables/sequence.ts";
+import { ownedSequences } from "./column-sequences.ts";
+import type { DdlContext } from "./context.ts";
+import { checkExpressions } from "./validate-rows.ts";
 
 /** A column whose value is recomputed for every row. */
 export interface RewrittenColumn {

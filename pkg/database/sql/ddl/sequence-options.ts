@@ -1,9 +1,9 @@
-import { typeOf } from "../compile/casts.js";
-import { SqlError } from "../errors.js";
-import type { SequenceSpec } from "../parser/ast.js";
-import type { SequenceOptions } from "../tables/definition.js";
-import { MAX_OF_TYPE } from "../tables/sequence.js";
-import { type SqlType, typeInfo } from "../types/types.js";
+import { typeOf } from "../compile/casts.ts";
+import { SqlError } from "../errors.ts";
+import type { SequenceSpec } from "../parser/ast.ts";
+import type { SequenceOptions } from "../tables/definition.ts";
+import { MAX_OF_TYPE } from "../tables/sequence.ts";
+import { type SqlType, typeInfo } from "../types/types.ts";
 
 const invalid = (message: string) => new SqlError("22023", message);
 

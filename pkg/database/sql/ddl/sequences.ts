@@ -1,6 +1,6 @@
-import { qualifiedName } from "../catalog/deparse.js";
-import { SqlError } from "../errors.js";
-import type { DdlCommand, Name, SequenceSpec } from "../parser/ast.js";
+import { qualifiedName } from "../catalog/deparse.ts";
+import { SqlError } from "../errors.ts";
+import type { DdlCommand, Name, SequenceSpec } from "../parser/ast.ts";
 import {
   type RelationName,
   SEQUENCES,
@@ -10,8 +10,8 @@ import {
   TABLES,
   type TableColumn,
   type TableDefinition,
-} from "../tables/definition.js";
-import { encodeDefinition } from "../tables/definition-codec.js";
+} from "../tables/definition.ts";
+import { encodeDefinition } from "../tables/definition-codec.ts";
 import {
   defaultOptions,
   encodeCounter,
@@ -20,7 +20,7 @@ import {
   type Sequence,
   sequenceCallsIn,
   withSequenceNames,
-} from "../tables/sequence.js";
+} from "../tables/sequence.ts";
 import {
   checkNameIsFree,
   currentTable,
@@ -31,9 +31,9 @@ import {
   resolveName,
   resolveTarget,
   wrongKind,
-} from "./context.js";
-import { putTable } from "./put-table.js";
-import { checkInBounds, withOptions } from "./sequence-options.js";
+} from "./context.ts";
+import { putTable } from "./put-table.ts";
+import { checkInBounds, withOptions } from "./sequence-options.ts";
 
 type Of<K extends DdlCommand["kind"]> = Extract<DdlCommand, { readonly kind: K }>;
 

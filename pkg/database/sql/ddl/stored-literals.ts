@@ -3,14 +3,14 @@
  * settings. A literal that means something else in the defining session, such as `'2024-01-01'` for
  * a `timestamptz` in Berlin, is therefore rewritten before it is stored.
  */
-import { withDefaultStyle } from "../compile/literals.js";
-import { quoteText } from "../compile/typed.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { DdlCommand } from "../parser/ast.js";
-import { tokenize } from "../parser/lexer.js";
-import { isRelative } from "../temporal/keywords.js";
-import { fromText, type TextContext, toText } from "../types/text.js";
-import type { SqlType } from "../types/types.js";
+import { withDefaultStyle } from "../compile/literals.ts";
+import { quoteText } from "../compile/typed.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { DdlCommand } from "../parser/ast.ts";
+import { tokenize } from "../parser/lexer.ts";
+import { isRelative } from "../temporal/keywords.ts";
+import { fromText, type TextContext, toText } from "../types/text.ts";
+import type { SqlType } from "../types/types.ts";
 
 /** By expression and position: the text that has each literal's value under the default settings. */
 type Spellings = Map<string, Map<number, string>>;

@@ -1,6 +1,6 @@
-import type { DdlCommand, TableLockMode } from "../parser/ast.js";
-import { TABLES, type TableDefinition } from "../tables/definition.js";
-import type { DdlContext } from "./context.js";
+import type { DdlCommand, TableLockMode } from "../parser/ast.ts";
+import { TABLES, type TableDefinition } from "../tables/definition.ts";
+import type { DdlContext } from "./context.ts";
 
 /**
  * The lock mode of a command on the relation that it names. The modes are PostgreSQL's, except that

@@ -1,9 +1,9 @@
-import { SqlError } from "../errors.js";
-import type { TableDefinition, TableIndex, VersionedTable } from "../tables/definition.js";
-import { restartOwnedSequences } from "./column-sequences.js";
-import type { DdlContext } from "./context.js";
-import { putTable } from "./put-table.js";
-import { guardRows } from "./table-locks.js";
+import { SqlError } from "../errors.ts";
+import type { TableDefinition, TableIndex, VersionedTable } from "../tables/definition.ts";
+import { restartOwnedSequences } from "./column-sequences.ts";
+import type { DdlContext } from "./context.ts";
+import { putTable } from "./put-table.ts";
+import { guardRows } from "./table-locks.ts";
 
 /**
  * TRUNCATE.

@@ -1,5 +1,5 @@
 import { afterAll, beforeAll, expect, it } from "vitest";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
 
 let sql: SqlFixture;
 

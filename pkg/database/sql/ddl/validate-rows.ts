@@ -1,10 +1,10 @@
-import { prepareWrite } from "../dml/compile.js";
-import { RowExpressions } from "../dml/row-expressions.js";
-import { withMissingValues } from "../dml/row-writer.js";
-import { SqlError } from "../errors.js";
-import { errorFieldsOf, type TableDefinition } from "../tables/definition.js";
-import { ENCODED_NULL, indexKey, splitRow } from "../tables/row-codec.js";
-import type { DdlContext } from "./context.js";
+import { prepareWrite } from "../dml/compile.ts";
+import { RowExpressions } from "../dml/row-expressions.ts";
+import { withMissingValues } from "../dml/row-writer.ts";
+import { SqlError } from "../errors.ts";
+import { errorFieldsOf, type TableDefinition } from "../tables/definition.ts";
+import { ENCODED_NULL, indexKey, splitRow } from "../tables/row-codec.ts";
+import type { DdlContext } from "./context.ts";
 
 type Expressions = Pick<DdlContext, "context" | "relations">;
 

@@ -2,17 +2,17 @@
  * Determines how a view depends on the columns of a table or of another view. A view is stored as text and compiled at
  * each use, so a change of the columns can bind its names differently, or widen a `*`.
  */
-import { printSql } from "../compile/print.js";
-import { inStoredView, type Relations } from "../compile/relations.js";
-import { SelectCompiler } from "../compile/selects.js";
-import { NULL, rewrite } from "../compile/tree.js";
-import { SqlError } from "../errors.js";
-import type { Alias, Expression, Name, Select, SelectCore, Source } from "../parser/ast.js";
-import { nodesOf } from "../parser/walk.js";
-import type { TableDefinition } from "../tables/definition.js";
-import { tableRelation } from "../tables/relation.js";
-import type { DdlContext } from "./context.js";
-import { viewRelation } from "./views.js";
+import { printSql } from "../compile/print.ts";
+import { inStoredView, type Relations } from "../compile/relations.ts";
+import { SelectCompiler } from "../compile/selects.ts";
+import { NULL, rewrite } from "../compile/tree.ts";
+import { SqlError } from "../errors.ts";
+import type { Alias, Expression, Name, Select, SelectCore, Source } from "../parser/ast.ts";
+import { nodesOf } from "../parser/walk.ts";
+import type { TableDefinition } from "../tables/definition.ts";
+import { tableRelation } from "../tables/relation.ts";
+import type { DdlContext } from "./context.ts";
+import { viewRelation } from "./views.ts";
 
 type RelationSource = Extract<Source, { readonly kind: "relation" }>;
 type Node = Expression | Source | Select["body"];

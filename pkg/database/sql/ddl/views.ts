@@ -1,12 +1,12 @@
-import type { CastContext } from "../compile/casts.js";
-import type { Relation, Relations } from "../compile/relations.js";
-import { SelectCompiler } from "../compile/selects.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { CreateView, Select } from "../parser/ast.js";
-import { parseStatements } from "../parser/commands.js";
-import { nodesOf } from "../parser/walk.js";
-import type { TableDefinition } from "../tables/definition.js";
-import { type Binding, withQualifiedRelations } from "./qualified-names.js";
+import type { CastContext } from "../compile/casts.ts";
+import type { Relation, Relations } from "../compile/relations.ts";
+import { SelectCompiler } from "../compile/selects.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { CreateView, Select } from "../parser/ast.ts";
+import { parseStatements } from "../parser/commands.ts";
+import { nodesOf } from "../parser/walk.ts";
+import type { TableDefinition } from "../tables/definition.ts";
+import { type Binding, withQualifiedRelations } from "./qualified-names.ts";
 
 function selectOf(text: string): Select {
   const command = parseStatements(text, { isStored: true })[0]?.command;

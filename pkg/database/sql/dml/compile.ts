@@ -1,12 +1,12 @@
-import { AccessRecorder } from "../access/statement-access.js";
-import { identifier } from "../catalog/deparse.js";
-import type { CastContext } from "../compile/casts.js";
-import { printSql } from "../compile/print.js";
-import type { Relation, Relations } from "../compile/relations.js";
-import { oneNamed } from "../compile/scope.js";
-import { SelectCompiler } from "../compile/selects.js";
-import type { Column } from "../compile/typed.js";
-import { SqlError, unsupported } from "../errors.js";
+import { AccessRecorder } from "../access/statement-access.ts";
+import { identifier } from "../catalog/deparse.ts";
+import type { CastContext } from "../compile/casts.ts";
+import { printSql } from "../compile/print.ts";
+import type { Relation, Relations } from "../compile/relations.ts";
+import { oneNamed } from "../compile/scope.ts";
+import { SelectCompiler } from "../compile/selects.ts";
+import type { Column } from "../compile/typed.ts";
+import { SqlError, unsupported } from "../errors.ts";
 import type {
   Alias,
   Assignment,
@@ -19,17 +19,17 @@ import type {
   Target,
   TargetTable,
   WriteCommand,
-} from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { arbitersOf } from "../tables/arbiters.js";
+} from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { arbitersOf } from "../tables/arbiters.ts";
 import {
   qualifiedPath,
   type TableColumn,
   type TableDefinition,
   type TableIndex,
   unqualifiedName,
-} from "../tables/definition.js";
-import { parameterRelation, ROW_DATA, ROW_KEY, targetRelation } from "../tables/relation.js";
+} from "../tables/definition.ts";
+import { parameterRelation, ROW_DATA, ROW_KEY, targetRelation } from "../tables/relation.ts";
 
 /** A query in SQLite's SQL. */
 interface Query {

@@ -1,18 +1,18 @@
-import type { CsvRecord } from "../../csv/index.js";
-import type { Relation, Relations } from "../compile/relations.js";
-import { UnknownColumn } from "../compile/scope.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { CopyIn, Expression, Select } from "../parser/ast.js";
-import { simpleSelect, type Target } from "../parser/simple-select.js";
-import { type PreparedDml, type PreparedQuery, prepareDml, prepareQuery } from "../prepare.js";
-import { copyEncoding } from "../row-encoder.js";
-import { type TableColumn, unqualifiedName } from "../tables/definition.js";
-import { encodeValue } from "../tables/row-codec.js";
-import { fromText, type TextContext } from "../types/text.js";
-import { elementOf, isArray } from "../types/types.js";
-import { resolveWritable } from "./compile.js";
-import { decodeCopyInput, locatedInInput } from "./copy-input.js";
-import type { RowSource } from "./write-set.js";
+import type { CsvRecord } from "../../csv/index.ts";
+import type { Relation, Relations } from "../compile/relations.ts";
+import { UnknownColumn } from "../compile/scope.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { CopyIn, Expression, Select } from "../parser/ast.ts";
+import { simpleSelect, type Target } from "../parser/simple-select.ts";
+import { type PreparedDml, type PreparedQuery, prepareDml, prepareQuery } from "../prepare.ts";
+import { copyEncoding } from "../row-encoder.ts";
+import { type TableColumn, unqualifiedName } from "../tables/definition.ts";
+import { encodeValue } from "../tables/row-codec.ts";
+import { fromText, type TextContext } from "../types/text.ts";
+import { elementOf, isArray } from "../types/types.ts";
+import { resolveWritable } from "./compile.ts";
+import { decodeCopyInput, locatedInInput } from "./copy-input.ts";
+import type { RowSource } from "./write-set.ts";
 
 /** It contains NUL, so that no statement can refer to it. */
 const COPIED = "\0copied";

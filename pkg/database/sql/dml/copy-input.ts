@@ -1,9 +1,9 @@
-import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
-import { CsvError } from "../../csv/errors.js";
-import type { Dialect } from "../../csv/index.js";
-import { SqlError } from "../errors.js";
-import type { CopyOptions } from "../parser/ast.js";
-import { decodeByteEscapes, type Encoding } from "../types/encodings.js";
+import { type CsvRecord, decodeRecords } from "../../csv/decoder.ts";
+import { CsvError } from "../../csv/errors.ts";
+import type { Dialect } from "../../csv/index.ts";
+import { SqlError } from "../errors.ts";
+import type { CopyOptions } from "../parser/ast.ts";
+import { decodeByteEscapes, type Encoding } from "../types/encodings.ts";
 
 /** The table of a `COPY … FROM`, and the columns that its input supplies. */
 export interface CopyTarget {

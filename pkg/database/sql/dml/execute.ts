@@ -1,12 +1,12 @@
-import { SqlError } from "../errors.js";
-import { rowBytes } from "../statement-memory.js";
+import { SqlError } from "../errors.ts";
+import { rowBytes } from "../statement-memory.ts";
 import {
   TABLES,
   type TableDefinition,
   type TableIndex,
   type VersionedTable,
-} from "../tables/definition.js";
-import { UPDATED_MARKER } from "../tables/relation.js";
+} from "../tables/definition.ts";
+import { UPDATED_MARKER } from "../tables/relation.ts";
 import {
   checkNoNul,
   ENCODED_NULL,
@@ -15,9 +15,9 @@ import {
   indexKey,
   rowKeyOfEntry,
   splitRow,
-} from "../tables/row-codec.js";
-import type { Cell } from "../types/arrays.js";
-import type { PreparedWrite } from "./compile.js";
+} from "../tables/row-codec.ts";
+import type { Cell } from "../types/arrays.ts";
+import type { PreparedWrite } from "./compile.ts";
 import {
   checkNotNull,
   checkViolation,
@@ -25,7 +25,7 @@ import {
   RowWriter,
   type RowWriterContext,
   withMissingValues,
-} from "./row-writer.js";
+} from "./row-writer.ts";
 
 export interface DmlContext extends RowWriterContext {
   /** The bound parameter values, by their names in the compiled SQL. */

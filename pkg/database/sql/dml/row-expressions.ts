@@ -1,6 +1,6 @@
-import { parseExpression } from "../parser/commands.js";
-import { simpleSelect } from "../parser/simple-select.js";
-import { type PreparedQuery, prepareQuery } from "../prepare.js";
+import { parseExpression } from "../parser/commands.ts";
+import { simpleSelect } from "../parser/simple-select.ts";
+import { type PreparedQuery, prepareQuery } from "../prepare.ts";
 import {
   indexKeysOf,
   isPlainIndex,
@@ -9,17 +9,17 @@ import {
   type TableIndex,
   type UniqueIndex,
   unqualifiedName,
-} from "../tables/definition.js";
-import { parameterRelation } from "../tables/relation.js";
+} from "../tables/definition.ts";
+import { parameterRelation } from "../tables/relation.ts";
 import {
   ENCODED_NULL,
   type EncodedValue,
   encodeRow,
   encodeValue,
   indexKey,
-} from "../tables/row-codec.js";
-import type { TextContext } from "../types/text.js";
-import type { RowSource } from "./write-set.js";
+} from "../tables/row-codec.ts";
+import type { TextContext } from "../types/text.ts";
+import type { RowSource } from "./write-set.ts";
 
 type Row = readonly EncodedValue[];
 

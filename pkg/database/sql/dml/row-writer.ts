@@ -1,4 +1,4 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   errorFieldsOf,
   type ForeignKey,
@@ -10,7 +10,7 @@ import {
   type TableIndex,
   type UniqueIndex,
   type VersionedTable,
-} from "../tables/definition.js";
+} from "../tables/definition.ts";
 import {
   ENCODED_NULL,
   type EncodedValue,
@@ -20,10 +20,10 @@ import {
   recodeValue,
   rowKeyOfEntry,
   splitRow,
-} from "../tables/row-codec.js";
-import type { TextContext } from "../types/text.js";
-import { RowExpressions } from "./row-expressions.js";
-import type { RowSource, WriteSetBuilder } from "./write-set.js";
+} from "../tables/row-codec.ts";
+import type { TextContext } from "../types/text.ts";
+import { RowExpressions } from "./row-expressions.ts";
+import type { RowSource, WriteSetBuilder } from "./write-set.ts";
 
 export type Row = readonly EncodedValue[];
 

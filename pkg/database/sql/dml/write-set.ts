@@ -1,6 +1,6 @@
-import type { TableLock } from "../access/table-locks.js";
-import { SqlError } from "../errors.js";
-import { cellBytes, type StatementMemory } from "../statement-memory.js";
+import type { TableLock } from "../access/table-locks.ts";
+import { SqlError } from "../errors.ts";
+import { cellBytes, type StatementMemory } from "../statement-memory.ts";
 
 /** A row as the transaction sees it. `data` is null if the row does not exist. */
 export interface VersionedRow {

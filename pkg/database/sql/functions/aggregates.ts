@@ -1,7 +1,7 @@
 import type { Decimal } from "decimal.js";
-import { SqlError } from "../errors.js";
-import type { StatementMemory } from "../statement-memory.js";
-import type { Cell } from "../types/arrays.js";
+import { SqlError } from "../errors.ts";
+import type { StatementMemory } from "../statement-memory.ts";
+import type { Cell } from "../types/arrays.ts";
 import {
   divide,
   Exact,
@@ -11,16 +11,16 @@ import {
   quotientScale,
   toCell,
   toNumeric,
-} from "../types/decimal.js";
-import { rootAtScale } from "../types/decimal-math.js";
-import { addIntervals, divideInterval, packInterval, unpackInterval } from "../types/interval.js";
-import { floatCell } from "../types/numbers.js";
-import { INFINITY, NAN, NEGATIVE_INFINITY, ZERO } from "../types/numeric.js";
-import { arrayKey, elementKey } from "../types/sort-key.js";
-import { elementOf, isArray, type SqlType } from "../types/types.js";
-import { floatOverflow } from "./floats.js";
-import type { Aggregate } from "./function.js";
-import { groupMeter } from "./metering.js";
+} from "../types/decimal.ts";
+import { rootAtScale } from "../types/decimal-math.ts";
+import { addIntervals, divideInterval, packInterval, unpackInterval } from "../types/interval.ts";
+import { floatCell } from "../types/numbers.ts";
+import { INFINITY, NAN, NEGATIVE_INFINITY, ZERO } from "../types/numeric.ts";
+import { arrayKey, elementKey } from "../types/sort-key.ts";
+import { elementOf, isArray, type SqlType } from "../types/types.ts";
+import { floatOverflow } from "./floats.ts";
+import type { Aggregate } from "./function.ts";
+import { groupMeter } from "./metering.ts";
 
 /** The sums of `numeric` or integer inputs. Removing an input from a window frame is exact. */
 interface ExactSums {

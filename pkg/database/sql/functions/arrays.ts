@@ -1,4 +1,4 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   type Cell,
   DIMENSIONS_MAX,
@@ -11,10 +11,10 @@ import {
   packItems,
   tooManyDimensions,
   unpackItems,
-} from "../types/arrays.js";
-import { arrayKey, elementKey } from "../types/sort-key.js";
-import type { BaseType } from "../types/types.js";
-import type { SqlFunction } from "./function.js";
+} from "../types/arrays.ts";
+import { arrayKey, elementKey } from "../types/sort-key.ts";
+import type { BaseType } from "../types/types.ts";
+import type { SqlFunction } from "./function.ts";
 
 /** PostgreSQL allows 134,217,727; this many keep a result within a statement's usual memory. */
 const FILLED_ELEMENTS_MAX = 2 ** 22;

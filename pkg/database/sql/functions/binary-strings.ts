@@ -1,6 +1,6 @@
 import { hash } from "node:crypto";
-import { SqlError, unsupported } from "../errors.js";
-import type { SqlFunction } from "./function.js";
+import { SqlError, unsupported } from "../errors.ts";
+import type { SqlFunction } from "./function.ts";
 
 /** PostgreSQL breaks Base64 output after this many characters. */
 const BASE64_LINE = /.{76}(?<!=)/g;

@@ -1,15 +1,15 @@
-import { SqlError } from "../errors.js";
-import { type Cell, elementsOf, mapElements, packItems, unpackItems } from "../types/arrays.js";
-import { withoutPadding } from "../types/characters.js";
-import { numericOfFloat, roundNumeric } from "../types/decimal.js";
-import { jsonKind, toJsonb } from "../types/json.js";
+import { SqlError } from "../errors.ts";
+import { type Cell, elementsOf, mapElements, packItems, unpackItems } from "../types/arrays.ts";
+import { withoutPadding } from "../types/characters.ts";
+import { numericOfFloat, roundNumeric } from "../types/decimal.ts";
+import { jsonKind, toJsonb } from "../types/json.ts";
 import {
   checkInteger,
   floatCell,
   type IntegerType,
   nearestSingle,
   parseFloatText,
-} from "../types/numbers.js";
+} from "../types/numbers.ts";
 import {
   isFiniteNumeric,
   NAN,
@@ -18,11 +18,11 @@ import {
   numericText,
   numericToInt8,
   parseNumeric,
-} from "../types/numeric.js";
-import { fromText, type TextContext, toText } from "../types/text.js";
-import { type BaseType, elementOf, isNumber, type SqlType, typeInfo } from "../types/types.js";
-import { roundEven, toSingle } from "./floats.js";
-import type { SqlFunction } from "./function.js";
+} from "../types/numeric.ts";
+import { fromText, type TextContext, toText } from "../types/text.ts";
+import { type BaseType, elementOf, isNumber, type SqlType, typeInfo } from "../types/types.ts";
+import { roundEven, toSingle } from "./floats.ts";
+import type { SqlFunction } from "./function.ts";
 
 type Value = Exclude<Cell, null>;
 

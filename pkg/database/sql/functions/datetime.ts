@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import { zoneArgument } from "../temporal/abbreviations.js";
+import { SqlError } from "../errors.ts";
+import { zoneArgument } from "../temporal/abbreviations.ts";
 import {
   addDays,
   addInterval,
@@ -7,7 +7,7 @@ import {
   bin,
   subtractDates,
   subtractTimestamps,
-} from "../temporal/arithmetic.js";
+} from "../temporal/arithmetic.ts";
 import {
   fromEpochSeconds,
   makeDate,
@@ -16,7 +16,7 @@ import {
   makeTimestamp,
   type TimestampFields,
   zoneOfConstructor,
-} from "../temporal/constructors.js";
+} from "../temporal/constructors.ts";
 import {
   dateToComparand,
   dateToTimestamp,
@@ -26,28 +26,28 @@ import {
   timestampToInstant,
   timestampToTime,
   zoneOfInterval,
-} from "../temporal/conversions.js";
+} from "../temporal/conversions.ts";
 import {
   extractFromDate,
   extractFromInterval,
   extractFromTime,
   extractFromTimestamp,
-} from "../temporal/extract.js";
-import { parseInterval } from "../temporal/interval-input.js";
-import type { Unit } from "../temporal/names.js";
-import { UTC } from "../temporal/time-zone.js";
-import { formatInterval, formatTimestamp } from "../temporal/to-char.js";
-import { toDate, toTimestamp } from "../temporal/to-timestamp.js";
-import { truncateInterval, truncateTimestamp } from "../temporal/truncate.js";
-import { findZone } from "../temporal/zone-names.js";
-import type { Cell } from "../types/arrays.js";
+} from "../temporal/extract.ts";
+import { parseInterval } from "../temporal/interval-input.ts";
+import type { Unit } from "../temporal/names.ts";
+import { UTC } from "../temporal/time-zone.ts";
+import { formatInterval, formatTimestamp } from "../temporal/to-char.ts";
+import { toDate, toTimestamp } from "../temporal/to-timestamp.ts";
+import { truncateInterval, truncateTimestamp } from "../temporal/truncate.ts";
+import { findZone } from "../temporal/zone-names.ts";
+import type { Cell } from "../types/arrays.ts";
 import {
   isInfinite,
   isInfiniteDate,
   roundMicros,
   roundTimestamp,
   splitMicros,
-} from "../types/datetime.js";
+} from "../types/datetime.ts";
 import {
   addIntervals,
   divideInterval,
@@ -59,9 +59,9 @@ import {
   negateInterval,
   packInterval as pack,
   unpackInterval as unpack,
-} from "../types/interval.js";
-import { elementKey } from "../types/sort-key.js";
-import type { FunctionContext, SqlFunction } from "./function.js";
+} from "../types/interval.ts";
+import { elementKey } from "../types/sort-key.ts";
+import type { FunctionContext, SqlFunction } from "./function.ts";
 
 type Functions = Readonly<Record<string, SqlFunction>>;
 

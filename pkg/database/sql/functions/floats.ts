@@ -1,15 +1,15 @@
-import { SqlError } from "../errors.js";
-import type { Cell } from "../types/arrays.js";
-import { divisionByZero, Exact } from "../types/decimal.js";
+import { SqlError } from "../errors.ts";
+import type { Cell } from "../types/arrays.ts";
+import { divisionByZero, Exact } from "../types/decimal.ts";
 import {
   complexPower,
   invalidLogarithm,
   negativeRoot,
   zeroToNegativePower,
-} from "../types/decimal-math.js";
-import type { FloatCell } from "../types/numbers.js";
-import type { SqlFunction } from "./function.js";
-import { widthBucket } from "./numerics.js";
+} from "../types/decimal-math.ts";
+import type { FloatCell } from "../types/numbers.ts";
+import type { SqlFunction } from "./function.ts";
+import { widthBucket } from "./numerics.ts";
 
 export const floatOverflow = (): SqlError => new SqlError("22003", "value out of range: overflow");
 const floatUnderflow = (): SqlError => new SqlError("22003", "value out of range: underflow");

@@ -1,7 +1,7 @@
 /** `to_char` of a number, in the C locale. */
-import { unsupported } from "../errors.js";
-import { Exact, roundNumeric, toCell } from "../types/decimal.js";
-import { isFiniteNumeric, type NumericCell, numericSign, numericText } from "../types/numeric.js";
+import { unsupported } from "../errors.ts";
+import { Exact, roundNumeric, toCell } from "../types/decimal.ts";
+import { isFiniteNumeric, type NumericCell, numericSign, numericText } from "../types/numeric.ts";
 
 /** Text beside the digits: a quoted string, the currency symbol, or a character with no meaning. */
 const TEXT = String.raw`(?:"[^"\\]*"|L|[^\w.,"\\])*`;

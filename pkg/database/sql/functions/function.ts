@@ -1,6 +1,6 @@
-import type { StatementMemory } from "../statement-memory.js";
-import type { Cell } from "../types/arrays.js";
-import type { TextContext } from "../types/text.js";
+import type { StatementMemory } from "../statement-memory.ts";
+import type { Cell } from "../types/arrays.ts";
+import type { TextContext } from "../types/text.ts";
 
 /** A strict scalar function: it is not called with a NULL argument, and the result is NULL. */
 export type SqlFunction = (...given: readonly never[]) => Cell | boolean | undefined;

@@ -1,4 +1,4 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   checkEscapes,
   isJsonArray,
@@ -8,9 +8,9 @@ import {
   jsonKind,
   jsonMembers,
   readJson,
-} from "../types/json.js";
-import type { SqlFunction } from "./function.js";
-import { indexOfStep, textsOf } from "./json.js";
+} from "../types/json.ts";
+import type { SqlFunction } from "./function.ts";
+import { indexOfStep, textsOf } from "./json.ts";
 
 const invalid = (message: string): SqlError => new SqlError("22023", message);
 

@@ -1,6 +1,6 @@
-import { SqlError } from "../errors.js";
-import { jsonDateTimeText } from "../temporal/datetime-output.js";
-import { type Cell, elementsOf, type Item, isList, unpackItems } from "../types/arrays.js";
+import { SqlError } from "../errors.ts";
+import { jsonDateTimeText } from "../temporal/datetime-output.ts";
+import { type Cell, elementsOf, type Item, isList, unpackItems } from "../types/arrays.ts";
 import {
   checkEscapes,
   documentKey,
@@ -14,10 +14,10 @@ import {
   readJson,
   sortedMembers,
   toJsonb,
-} from "../types/json.js";
-import { type TextContext, toText } from "../types/text.js";
-import { elementOf, isArray, isNumber, type SqlType } from "../types/types.js";
-import type { SqlFunction } from "./function.js";
+} from "../types/json.ts";
+import { type TextContext, toText } from "../types/text.ts";
+import { elementOf, isArray, isNumber, type SqlType } from "../types/types.ts";
+import type { SqlFunction } from "./function.ts";
 
 export type JsonType = "json" | "jsonb";
 

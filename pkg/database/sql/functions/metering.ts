@@ -1,7 +1,7 @@
-import { cellBytes, type StatementMemory } from "../statement-memory.js";
-import type { Cell } from "../types/arrays.js";
-import type { Aggregate, SqlFunction } from "./function.js";
-import { TEXT_MAX } from "./strings.js";
+import { cellBytes, type StatementMemory } from "../statement-memory.ts";
+import type { Cell } from "../types/arrays.ts";
+import type { Aggregate, SqlFunction } from "./function.ts";
+import { TEXT_MAX } from "./strings.ts";
 
 /** Smaller values are not worth counting. */
 const COUNTED_BYTES_MIN = 64 * 1024;

@@ -1,9 +1,9 @@
-import { SqlError } from "../errors.js";
-import type { Cell } from "../types/arrays.js";
-import { divisionByZero } from "../types/decimal.js";
-import { checkInteger, type IntegerType } from "../types/numbers.js";
-import { floatNumberText, numberText } from "./format-number.js";
-import type { SqlFunction } from "./function.js";
+import { SqlError } from "../errors.ts";
+import type { Cell } from "../types/arrays.ts";
+import { divisionByZero } from "../types/decimal.ts";
+import { checkInteger, type IntegerType } from "../types/numbers.ts";
+import { floatNumberText, numberText } from "./format-number.ts";
+import type { SqlFunction } from "./function.ts";
 
 const magnitude = (value: bigint): bigint => (value < 0n ? -value : value);
 

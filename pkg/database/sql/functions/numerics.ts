@@ -1,5 +1,5 @@
 import { Decimal } from "decimal.js";
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   add,
   divide,
@@ -16,15 +16,15 @@ import {
   subtract,
   toCell,
   toNumeric,
-} from "../types/decimal.js";
+} from "../types/decimal.ts";
 import {
   exponential,
   logarithm,
   naturalLogarithm,
   power,
   squareRoot,
-} from "../types/decimal-math.js";
-import { checkInteger } from "../types/numbers.js";
+} from "../types/decimal-math.ts";
+import { checkInteger } from "../types/numbers.ts";
 import {
   isFiniteNumeric,
   NAN,
@@ -36,8 +36,8 @@ import {
   numericUnits,
   packNumeric,
   unpackNumeric,
-} from "../types/numeric.js";
-import type { SqlFunction } from "./function.js";
+} from "../types/numeric.ts";
+import type { SqlFunction } from "./function.ts";
 
 /** The factorial of the next integer has more digits than the type allows. */
 const FACTORIAL_MAX = 32_177n;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { StatementMemory } from "../statement-memory.js";
-import { patternFunctions } from "./patterns.js";
+import { StatementMemory } from "../statement-memory.ts";
+import { patternFunctions } from "./patterns.ts";
 
 const call = (name: string, ...args: string[]) =>
   patternFunctions(() => {}, new StatementMemory())[name]?.(...(args as never[]));

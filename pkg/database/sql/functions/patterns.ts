@@ -1,11 +1,11 @@
-import { SqlError } from "../errors.js";
-import { cellBytes, type StatementMemory } from "../statement-memory.js";
-import { packItems } from "../types/arrays.js";
-import type { SqlFunction } from "./function.js";
-import type { Match } from "./posix-match.js";
-import { parseRegex } from "./regex-syntax.js";
-import { RegularExpression } from "./regular-expression.js";
-import { lower } from "./strings.js";
+import { SqlError } from "../errors.ts";
+import { cellBytes, type StatementMemory } from "../statement-memory.ts";
+import { packItems } from "../types/arrays.ts";
+import type { SqlFunction } from "./function.ts";
+import type { Match } from "./posix-match.ts";
+import { parseRegex } from "./regex-syntax.ts";
+import { RegularExpression } from "./regular-expression.ts";
+import { lower } from "./strings.ts";
 
 const PATTERN_CACHE_MAX = 200;
 const STEPS_PER_WATCH = 65_536;

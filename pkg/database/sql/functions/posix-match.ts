@@ -4,7 +4,7 @@
  * shortest if the expression prefers that, and then divides it among the subexpressions from left to
  * right by the same rule. This simulates the expression on sets of positions.
  */
-import type { ParsedRegex, Preference, RegexNode } from "./regex-syntax.js";
+import type { ParsedRegex, Preference, RegexNode } from "./regex-syntax.ts";
 
 export interface Match {
   readonly start: number;

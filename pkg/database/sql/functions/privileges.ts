@@ -1,8 +1,8 @@
 /** Privilege inquiry. A role applies to all objects: `read` may read them, and `write` owns them. */
-import { DATABASE_OID, DATABASE_OWNER_OID, USER_OID } from "../catalog/oids.js";
-import { isNamed, SYSTEM_COLUMNS } from "../compile/scope.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { FunctionContext, RelationInfo, SqlFunction } from "./function.js";
+import { DATABASE_OID, DATABASE_OWNER_OID, USER_OID } from "../catalog/oids.ts";
+import { isNamed, SYSTEM_COLUMNS } from "../compile/scope.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { FunctionContext, RelationInfo, SqlFunction } from "./function.ts";
 
 /** An object's name or OID. */
 type Reference = string | bigint;

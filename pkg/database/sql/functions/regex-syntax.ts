@@ -1,5 +1,5 @@
 /** Parses PostgreSQL's advanced regular expressions, and prints them in JavaScript's syntax. */
-import { SqlError, unsupported } from "../errors.js";
+import { SqlError, unsupported } from "../errors.ts";
 
 export type Preference = "longest" | "shortest";
 

@@ -6,9 +6,9 @@
  */
 import vm from "node:vm";
 import { RE2JS, RE2JSException } from "re2js";
-import { SqlError, unsupported } from "../errors.js";
-import { isUnambiguous, type Match, PosixMatcher, regexNodes } from "./posix-match.js";
-import { type ParsedRegex, regexSource } from "./regex-syntax.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { isUnambiguous, type Match, PosixMatcher, regexNodes } from "./posix-match.ts";
+import { type ParsedRegex, regexSource } from "./regex-syntax.ts";
 
 /** Worst-case steps up to which backtracking runs unguarded: a few milliseconds. */
 const STEPS_MAX = 2_000_000;

@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import type { FunctionContext, SessionCall, SqlFunction } from "./function.js";
+import { SqlError } from "../errors.ts";
+import type { FunctionContext, SessionCall, SqlFunction } from "./function.ts";
 
 type Scope = "session" | "transaction";
 type AdvisoryCall = (key: string) => SessionCall;

@@ -1,10 +1,10 @@
-import { SqlError } from "../errors.js";
-import type { Cell } from "../types/arrays.js";
-import { add, toNumeric } from "../types/decimal.js";
-import { checkEscapes, jsonKind, jsonMembers, toJsonb } from "../types/json.js";
-import { isFiniteNumeric, numericSign } from "../types/numeric.js";
-import { timeSeries } from "./datetime.js";
-import { scalarText } from "./json.js";
+import { SqlError } from "../errors.ts";
+import type { Cell } from "../types/arrays.ts";
+import { add, toNumeric } from "../types/decimal.ts";
+import { checkEscapes, jsonKind, jsonMembers, toJsonb } from "../types/json.ts";
+import { isFiniteNumeric, numericSign } from "../types/numeric.ts";
+import { timeSeries } from "./datetime.ts";
+import { scalarText } from "./json.ts";
 
 /** A set-returning function as an SQLite virtual table, whose hidden columns are the arguments. */
 export interface TableFunction {

@@ -1,17 +1,17 @@
-import { type CastContext, cast, decide } from "../compile/casts.js";
-import type { AggregateClauses } from "../compile/clauses.js";
-import { distance } from "../compile/coercion.js";
-import { missingFunction } from "../compile/missing.js";
-import { commonType, isPadded, sortable } from "../compile/operators.js";
-import { parseTemplate, type Template } from "../compile/template.js";
-import { collated, literal } from "../compile/tree.js";
-import type { Typed } from "../compile/typed.js";
-import { SqlError } from "../errors.js";
-import { elementOf, isArray, type SqlType, typeInfo, UNKNOWN_OID } from "../types/types.js";
-import { DATETIME_SIGNATURES } from "./datetime-signatures.js";
-import { PRIVILEGE_SIGNATURES } from "./privileges.js";
-import { SIZE_SIGNATURES } from "./sizes.js";
-import { VALUE_AGGREGATES, VALUE_SCALARS } from "./value-signatures.js";
+import { type CastContext, cast, decide } from "../compile/casts.ts";
+import type { AggregateClauses } from "../compile/clauses.ts";
+import { distance } from "../compile/coercion.ts";
+import { missingFunction } from "../compile/missing.ts";
+import { commonType, isPadded, sortable } from "../compile/operators.ts";
+import { parseTemplate, type Template } from "../compile/template.ts";
+import { collated, literal } from "../compile/tree.ts";
+import type { Typed } from "../compile/typed.ts";
+import { SqlError } from "../errors.ts";
+import { elementOf, isArray, type SqlType, typeInfo, UNKNOWN_OID } from "../types/types.ts";
+import { DATETIME_SIGNATURES } from "./datetime-signatures.ts";
+import { PRIVILEGE_SIGNATURES } from "./privileges.ts";
+import { SIZE_SIGNATURES } from "./sizes.ts";
+import { VALUE_AGGREGATES, VALUE_SCALARS } from "./value-signatures.ts";
 
 /**
  * The scalar function signatures, one `name(argument types) result type` per line. An optional `=`

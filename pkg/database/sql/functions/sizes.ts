@@ -1,8 +1,8 @@
 /** Sizes of database objects: the committed pages of their B-trees in this node's SQLite file. */
-import { DATABASE_OID } from "../catalog/oids.js";
-import { unsupported } from "../errors.js";
-import { isFiniteNumeric, type NumericCell, numericText } from "../types/numeric.js";
-import type { Btrees, FunctionContext, SqlFunction } from "./function.js";
+import { DATABASE_OID } from "../catalog/oids.ts";
+import { unsupported } from "../errors.ts";
+import { isFiniteNumeric, type NumericCell, numericText } from "../types/numeric.ts";
+import type { Btrees, FunctionContext, SqlFunction } from "./function.ts";
 
 /** What `pg_NAME_size` counts. */
 const PARTS: Readonly<Record<string, readonly (keyof Btrees)[]>> = {

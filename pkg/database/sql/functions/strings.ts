@@ -1,8 +1,8 @@
-import { SqlError, unsupported } from "../errors.js";
-import { RESERVED } from "../parser/token-cursor.js";
-import { packItems } from "../types/arrays.js";
-import { BINARY_STRING_FUNCTIONS } from "./binary-strings.js";
-import type { SqlFunction } from "./function.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { RESERVED } from "../parser/token-cursor.ts";
+import { packItems } from "../types/arrays.ts";
+import { BINARY_STRING_FUNCTIONS } from "./binary-strings.ts";
+import type { SqlFunction } from "./function.ts";
 
 /** Maximum length of a string that a function may produce, in characters. */
 export const TEXT_MAX = 16_777_216;

@@ -1,17 +1,17 @@
-import { COLLATION_OIDS, DATABASE_OWNER_OID, USER_OID } from "../catalog/oids.js";
-import { SqlError, unsupported } from "../errors.js";
-import { withoutParentheses } from "../parser/lexer.js";
-import { missingParameter } from "../settings/postgres-parameters.js";
-import { elementsOf, unpackItems } from "../types/arrays.js";
-import { encodingNamed } from "../types/encodings.js";
-import { modifierText } from "../types/modifiers.js";
-import { pseudoTypeOfOid } from "../types/pseudo-types.js";
-import { typeInfo, typeOfOid } from "../types/types.js";
-import { POSTGRES_VERSION } from "../version.js";
-import type { FunctionContext, SqlFunction } from "./function.js";
-import { privilegeFunctions } from "./privileges.js";
-import { describeFunction } from "./signatures.js";
-import { sizeFunctions } from "./sizes.js";
+import { COLLATION_OIDS, DATABASE_OWNER_OID, USER_OID } from "../catalog/oids.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import { withoutParentheses } from "../parser/lexer.ts";
+import { missingParameter } from "../settings/postgres-parameters.ts";
+import { elementsOf, unpackItems } from "../types/arrays.ts";
+import { encodingNamed } from "../types/encodings.ts";
+import { modifierText } from "../types/modifiers.ts";
+import { pseudoTypeOfOid } from "../types/pseudo-types.ts";
+import { typeInfo, typeOfOid } from "../types/types.ts";
+import { POSTGRES_VERSION } from "../version.ts";
+import type { FunctionContext, SqlFunction } from "./function.ts";
+import { privilegeFunctions } from "./privileges.ts";
+import { describeFunction } from "./signatures.ts";
+import { sizeFunctions } from "./sizes.ts";
 
 /** PostgreSQL's encodings, in the order of their numbers. */
 const ENCODING_NAMES = `SQL_ASCII EUC_JP EUC_CN EUC_KR EUC_TW EUC_JIS_2004 UTF8 MULE_INTERNAL LATIN1

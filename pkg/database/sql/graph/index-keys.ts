@@ -1,7 +1,7 @@
-import { integer, SORT_KEY_BYTES_KEPT, sortKey } from "../../../storage/values/index.js";
-import type { SqlFunction } from "../functions/function.js";
-import type { Cell } from "../types/arrays.js";
-import type { SqlType } from "../types/types.js";
+import { integer, SORT_KEY_BYTES_KEPT, sortKey } from "../../../storage/values/index.ts";
+import type { SqlFunction } from "../functions/function.ts";
+import type { Cell } from "../types/arrays.ts";
+import type { SqlType } from "../types/types.ts";
 
 /** The column types whose comparisons agree with the order of a property index. */
 export const INDEXED_TYPES: ReadonlySet<SqlType> = new Set(["int8", "float8", "text"]);

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { corruptRows } from "../../../../test/support/sql/corrupt-rows.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import type { Operation } from "../../../storage/index.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { corruptRows } from "../../../../test/support/sql/corrupt-rows.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import type { Operation } from "../../../storage/index.ts";
 
 const LONG = "x".repeat(200);
 const VALUES = {

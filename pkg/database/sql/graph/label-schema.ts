@@ -1,6 +1,6 @@
-import type { JsonObject, JsonValue, Position } from "../../../base/index.js";
-import type { SqlType } from "../types/types.js";
-import { typeOfStored, widerType } from "./property-types.js";
+import type { JsonObject, JsonValue, Position } from "../../../base/index.ts";
+import type { SqlType } from "../types/types.ts";
+import { typeOfStored, widerType } from "./property-types.ts";
 
 /** A view has at most 2,000 columns. The rest is kept for properties that statements name. */
 const SAMPLED_PROPERTIES_MAX = 1_600;
@@ -19,6 +19,7 @@ const nameOf = (key: string): string => (key.startsWith("$$") ? key.slice(1) : k
 
 /** The properties and types that were found in a label's nodes. */
 export class LabelSchema {
+  readonly label: string;
   /**
    * The id of the last sampled node, after which sampling resumes; empty to start at the first
    * node.
@@ -33,10 +34,8 @@ export class LabelSchema {
   readonly #onChange: () => void;
 
   /** @param onChange - called when a property is added or its type is widened */
-  constructor(
-    readonly label: string,
-    onChange: () => void,
-  ) {
+  constructor(label: string, onChange: () => void) {
+    this.label = label;
     this.#onChange = onChange;
   }
 

@@ -1,16 +1,16 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { unsupported } from "../errors.js";
-import type { SqlFunction } from "../functions/function.js";
-import { hasNul } from "../tables/row-codec.js";
-import type { SqlType } from "../types/types.js";
-import { INDEX_KEY_FUNCTIONS } from "./index-keys.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { unsupported } from "../errors.ts";
+import type { SqlFunction } from "../functions/function.ts";
+import { hasNul } from "../tables/row-codec.ts";
+import type { SqlType } from "../types/types.ts";
+import { INDEX_KEY_FUNCTIONS } from "./index-keys.ts";
 import {
   ColumnTooNarrow,
   cellOfStored,
   readableMap,
   typeOfStored,
   widerType,
-} from "./property-types.js";
+} from "./property-types.ts";
 
 /** The last row's JSON is cached, so it is parsed once for all columns. */
 export function propertyFunctions(): Readonly<Record<string, SqlFunction>> {

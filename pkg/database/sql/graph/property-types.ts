@@ -1,4 +1,4 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
 import {
   type DateTimeValue,
   type DateValue,
@@ -9,12 +9,12 @@ import {
   toJson,
   toNumber,
   type Value,
-} from "../../../storage/values/index.js";
-import { roundEven } from "../functions/floats.js";
-import type { Cell } from "../types/arrays.js";
-import { DAY_MICROS } from "../types/datetime.js";
-import { packInterval } from "../types/interval.js";
-import type { SqlType } from "../types/types.js";
+} from "../../../storage/values/index.ts";
+import { roundEven } from "../functions/floats.ts";
+import type { Cell } from "../types/arrays.ts";
+import { DAY_MICROS } from "../types/datetime.ts";
+import { packInterval } from "../types/interval.ts";
+import type { SqlType } from "../types/types.ts";
 
 const TAGGED: Readonly<Record<string, SqlType>> = {
   $float: "float8",
@@ -61,13 +61,15 @@ export function widerType(a: SqlType | undefined, b: SqlType | undefined): SqlTy
  * retries.
  */
 export class ColumnTooNarrow extends Error {
+  readonly label: string;
+  readonly property: string;
+  readonly type: SqlType;
   override readonly name = "ColumnTooNarrow";
-  constructor(
-    readonly label: string,
-    readonly property: string,
-    readonly type: SqlType,
-  ) {
+  constructor(label: string, property: string, type: SqlType) {
     super(`The property ${property} of ${label} has values of several types`);
+    this.label = label;
+    this.property = property;
+    this.type = type;
   }
 }
 

@@ -1,8 +1,8 @@
-import type { Relation } from "../compile/relations.js";
-import { type Sql, sql, verbatim } from "../compile/tree.js";
-import { type Column, quoteText } from "../compile/typed.js";
-import { INDEXED_TYPES } from "./index-keys.js";
-import type { LabelSchema } from "./label-schema.js";
+import type { Relation } from "../compile/relations.ts";
+import { type Sql, sql, verbatim } from "../compile/tree.ts";
+import { type Column, quoteText } from "../compile/typed.ts";
+import { INDEXED_TYPES } from "./index-keys.ts";
+import type { LabelSchema } from "./label-schema.ts";
 
 /** A complete index of the graph. Its ordered entries, if it has them, have the negated id. */
 interface PropertyIndex {

@@ -1,8 +1,8 @@
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { expectFixture } from "../../../../test/compat/formats/fixture.js";
-import { readStored } from "../../../../test/compat/formats/state-log.js";
-import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.js";
-import type { ConversionStep } from "./convert-numerics.js";
+import { expectFixture } from "../../../../test/compat/formats/fixture.ts";
+import { readStored } from "../../../../test/compat/formats/state-log.ts";
+import { openSqlFixture, type SqlFixture } from "../../../../test/support/sql/sql-fixture.ts";
+import type { ConversionStep } from "./convert-numerics.ts";
 
 let sql: SqlFixture;
 beforeEach(async () => {

@@ -5,17 +5,17 @@
  * shows, unless that would make two keys equal.
  */
 
-import type { DdlContext } from "../ddl/context.js";
-import { putTable } from "../ddl/put-table.js";
-import { withMissingValues } from "../dml/row-writer.js";
+import type { DdlContext } from "../ddl/context.ts";
+import { putTable } from "../ddl/put-table.ts";
+import { withMissingValues } from "../dml/row-writer.ts";
 import {
   isInexactNumeric,
   type TableColumn,
   type TableDefinition,
   type VersionedTable,
-} from "../tables/definition.js";
-import { encodeRow, splitRow } from "../tables/row-codec.js";
-import { encodeExact, fullNumeric, shownNumeric } from "../tables/stored-numeric.js";
+} from "../tables/definition.ts";
+import { encodeRow, splitRow } from "../tables/row-codec.ts";
+import { encodeExact, fullNumeric, shownNumeric } from "../tables/stored-numeric.ts";
 import {
   type Collision,
   collisionOf,
@@ -24,7 +24,7 @@ import {
   keyOrdinals,
   scaleOf,
   shortenKeys,
-} from "./shorten-numeric-keys.js";
+} from "./shorten-numeric-keys.ts";
 
 export interface ConversionStep {
   /** The table that the step worked on; undefined if none can be converted. */

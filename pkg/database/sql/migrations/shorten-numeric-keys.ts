@@ -4,24 +4,24 @@
  * of what they show, at once in all columns that foreign keys connect.
  */
 
-import type { DdlContext } from "../ddl/context.js";
-import { type Row, RowWriter, withMissingValues } from "../dml/row-writer.js";
+import type { DdlContext } from "../ddl/context.ts";
+import { type Row, RowWriter, withMissingValues } from "../dml/row-writer.ts";
 import {
   isInexactNumeric,
   TABLES,
   type TableColumn,
   type TableDefinition,
   type VersionedTable,
-} from "../tables/definition.js";
-import { ENCODED_NULL, indexKey, keyPart, splitRow } from "../tables/row-codec.js";
+} from "../tables/definition.ts";
+import { ENCODED_NULL, indexKey, keyPart, splitRow } from "../tables/row-codec.ts";
 import {
   decodeExact,
   encodeExact,
   fullNumeric,
   numericKey,
   shownNumeric,
-} from "../tables/stored-numeric.js";
-import { type NumericCell, numericText } from "../types/numeric.js";
+} from "../tables/stored-numeric.ts";
+import { type NumericCell, numericText } from "../types/numeric.ts";
 
 /** A value that cannot become what it has shown so far. */
 export interface Collision {

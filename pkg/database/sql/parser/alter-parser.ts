@@ -1,6 +1,6 @@
-import { unsupported } from "../errors.js";
-import type { AlterAction, ConstraintSpec, DdlCommand, SequenceSpec } from "./ast.js";
-import { TableParser } from "./table-parser.js";
+import { unsupported } from "../errors.ts";
+import type { AlterAction, ConstraintSpec, DdlCommand, SequenceSpec } from "./ast.ts";
+import { TableParser } from "./table-parser.ts";
 
 export class AlterParser extends TableParser {
   /** Parses the rest of a statement after ALTER. */

@@ -1,6 +1,6 @@
-import type { Column } from "../compile/typed.js";
-import type { IndexKey, ReferentialAction } from "../tables/definition.js";
-import type { StoredLiteral } from "./stored-literal.js";
+import type { Column } from "../compile/typed.ts";
+import type { IndexKey, ReferentialAction } from "../tables/definition.ts";
+import type { StoredLiteral } from "./stored-literal.ts";
 
 /** An identifier, before name resolution. */
 export interface Name {

@@ -1,7 +1,7 @@
-import { passwordOffset } from "../../../base/redact-passwords.js";
-import { quoteName } from "../catalog/search-path.js";
-import { QuotingError, unsupported } from "../errors.js";
-import { ISOLATION_LEVELS } from "../settings/parameters.js";
+import { passwordOffset } from "../../../base/redact-passwords.ts";
+import { quoteName } from "../catalog/search-path.ts";
+import { QuotingError, unsupported } from "../errors.ts";
+import { ISOLATION_LEVELS } from "../settings/parameters.ts";
 import {
   type Command,
   type Expression,
@@ -9,10 +9,10 @@ import {
   type Select,
   TABLE_LOCK_MODES,
   type TransactionModes,
-} from "./ast.js";
-import { parseCopyOptions } from "./copy-options.js";
-import { withCypherHint } from "./cypher-hint.js";
-import { DdlParser } from "./ddl-parser.js";
+} from "./ast.ts";
+import { parseCopyOptions } from "./copy-options.ts";
+import { withCypherHint } from "./cypher-hint.ts";
+import { DdlParser } from "./ddl-parser.ts";
 
 export interface Statement {
   readonly command: Command;

@@ -1,7 +1,7 @@
-import { SqlError, syntaxError, unsupported } from "../errors.js";
-import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
-import type { CopyOptions } from "./ast.js";
-import type { TokenCursor } from "./token-cursor.js";
+import { SqlError, syntaxError, unsupported } from "../errors.ts";
+import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.ts";
+import type { CopyOptions } from "./ast.ts";
+import type { TokenCursor } from "./token-cursor.ts";
 
 /** An option's argument: a string or word, a list of columns, `*`, or nothing. */
 type Argument = string | readonly string[] | typeof ALL | undefined;

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import type { SqlError } from "../errors.js";
-import { parseStatements } from "./commands.js";
+import type { SqlError } from "../errors.ts";
+import { parseStatements } from "./commands.ts";
 
 function hintOf(text: string): string {
   try {

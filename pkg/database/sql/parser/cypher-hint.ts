@@ -1,4 +1,4 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 
 /** The beginnings of Cypher statements with which no SQL statement begins. */
 const CYPHER_START =

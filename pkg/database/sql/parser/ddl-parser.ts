@@ -1,6 +1,6 @@
-import { unsupported } from "../errors.js";
-import { AlterParser } from "./alter-parser.js";
-import type { ColumnSpec, CommentCommand, ConstraintSpec, DdlCommand, DropCommand } from "./ast.js";
+import { unsupported } from "../errors.ts";
+import { AlterParser } from "./alter-parser.ts";
+import type { ColumnSpec, CommentCommand, ConstraintSpec, DdlCommand, DropCommand } from "./ast.ts";
 
 /** Extensions that tools install for their UUID functions, which are built in. */
 const EXTENSIONS = new Set(["uuid-ossp", "pgcrypto", "plpgsql"]);

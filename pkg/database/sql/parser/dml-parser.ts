@@ -1,4 +1,4 @@
-import { syntaxError, unsupported } from "../errors.js";
+import { syntaxError, unsupported } from "../errors.ts";
 import type {
   Assignment,
   Expression,
@@ -8,8 +8,8 @@ import type {
   Target,
   TargetTable,
   WriteCommand,
-} from "./ast.js";
-import { SelectParser, type With } from "./select-parser.js";
+} from "./ast.ts";
+import { SelectParser, type With } from "./select-parser.ts";
 
 const WRITES = ["insert", "update", "delete"];
 

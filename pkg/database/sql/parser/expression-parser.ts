@@ -1,5 +1,5 @@
-import { SqlError, syntaxError, unsupported } from "../errors.js";
-import { SIDE_EFFECT_FUNCTIONS } from "../functions/session-calls.js";
+import { SqlError, syntaxError, unsupported } from "../errors.ts";
+import { SIDE_EFFECT_FUNCTIONS } from "../functions/session-calls.ts";
 import type {
   Expression,
   Frame,
@@ -9,13 +9,13 @@ import type {
   Select,
   TypeRef,
   Window,
-} from "./ast.js";
+} from "./ast.ts";
 import {
   hasPrecisionBeforeString,
   parseIntervalArguments,
   parseIntervalLiteral,
-} from "./temporal-literals.js";
-import { DEPTH_MAX, TokenCursor } from "./token-cursor.js";
+} from "./temporal-literals.ts";
+import { DEPTH_MAX, TokenCursor } from "./token-cursor.ts";
 
 /** PostgreSQL's operator precedence; a higher number binds more tightly. */
 const PRECEDENCE = {

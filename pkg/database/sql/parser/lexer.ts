@@ -1,6 +1,6 @@
-import { StringBuilder } from "../../../base/string-builder.js";
-import { QuotingError, SqlError, syntaxError, unsupported } from "../errors.js";
-import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.js";
+import { StringBuilder } from "../../../base/string-builder.ts";
+import { QuotingError, SqlError, syntaxError, unsupported } from "../errors.ts";
+import { decodeByteEscapes, hasUnpairedSurrogate } from "../types/encodings.ts";
 
 /**
  * A `word` is a keyword or an unquoted identifier, folded to lower case. `quoted` is a delimited

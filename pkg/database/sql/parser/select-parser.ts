@@ -1,4 +1,4 @@
-import { syntaxError, unsupported } from "../errors.js";
+import { syntaxError, unsupported } from "../errors.ts";
 import type {
   Alias,
   CommonTableExpression,
@@ -9,9 +9,9 @@ import type {
   SetOperation,
   Source,
   Target,
-} from "./ast.js";
-import { ExpressionParser } from "./expression-parser.js";
-import { RESERVED } from "./token-cursor.js";
+} from "./ast.ts";
+import { ExpressionParser } from "./expression-parser.ts";
+import { RESERVED } from "./token-cursor.ts";
 
 const WRITES = ["insert", "update", "delete", "merge"];
 

@@ -1,6 +1,6 @@
-import { SqlError, syntaxError } from "../errors.js";
-import type { SequenceSpec } from "./ast.js";
-import { DmlParser } from "./dml-parser.js";
+import { SqlError, syntaxError } from "../errors.ts";
+import type { SequenceSpec } from "./ast.ts";
+import { DmlParser } from "./dml-parser.ts";
 
 /** Parses the options of sequences and identity columns. */
 export class SequenceParser extends DmlParser {

@@ -1,4 +1,4 @@
-import type { Expression, Select, Source } from "./ast.js";
+import type { Expression, Select, Source } from "./ast.ts";
 
 export type Target = { readonly value: Expression; readonly alias: string | null };
 

@@ -1,8 +1,8 @@
-import { type SqlError, syntaxError, unsupported } from "../errors.js";
-import type { ReferentialAction } from "../tables/definition.js";
-import type { ColumnSpec, ConstraintSpec, IndexKeySpec, IndexOptions } from "./ast.js";
-import { withoutParentheses } from "./lexer.js";
-import { SequenceParser } from "./sequence-parser.js";
+import { type SqlError, syntaxError, unsupported } from "../errors.ts";
+import type { ReferentialAction } from "../tables/definition.ts";
+import type { ColumnSpec, ConstraintSpec, IndexKeySpec, IndexOptions } from "./ast.ts";
+import { withoutParentheses } from "./lexer.ts";
+import { SequenceParser } from "./sequence-parser.ts";
 
 /** Storage parameters that tune only PostgreSQL's heap, vacuum and planner. */
 const STORAGE_HINT =

@@ -1,7 +1,7 @@
-import { SqlError, syntaxError } from "../errors.js";
-import type { IntervalFields } from "../temporal/interval-input.js";
-import type { Expression } from "./ast.js";
-import type { TokenCursor } from "./token-cursor.js";
+import { SqlError, syntaxError } from "../errors.ts";
+import type { IntervalFields } from "../temporal/interval-input.ts";
+import type { Expression } from "./ast.ts";
+import type { TokenCursor } from "./token-cursor.ts";
 
 type Field = IntervalFields["first"];
 

@@ -1,6 +1,6 @@
-import { QuotingError, SqlError, syntaxError } from "../errors.js";
-import type { Name } from "./ast.js";
-import { type Token, tokenize } from "./lexer.js";
+import { QuotingError, SqlError, syntaxError } from "../errors.ts";
+import type { Name } from "./ast.ts";
+import { type Token, tokenize } from "./lexer.ts";
 
 /** PostgreSQL's reserved keywords, which must be quoted to be identifiers. */
 export const RESERVED: ReadonlySet<string> = new Set(

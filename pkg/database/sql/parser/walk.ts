@@ -1,4 +1,4 @@
-import type { Expression } from "./ast.js";
+import type { Expression } from "./ast.ts";
 
 /** Lists the nodes of a syntax tree that have a `kind`, each before its children. */
 export function nodesOf(part: unknown): readonly Expression[] {

@@ -1,5 +1,5 @@
-import { SqlError, unsupported } from "../errors.js";
-import { type BaseUnit, formatQuantity, parseQuantity, unitsHint } from "./quantities.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { type BaseUnit, formatQuantity, parseQuantity, unitsHint } from "./quantities.ts";
 
 /** A configuration parameter, as `SET`, `SHOW` and `pg_settings` know it. */
 export interface Parameter {

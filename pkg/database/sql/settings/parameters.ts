@@ -1,8 +1,8 @@
-import { READ_LEVELS } from "../../../replication/replicator.js";
-import { parseSearchPath } from "../catalog/search-path.js";
-import { SqlError } from "../errors.js";
-import { INTERVAL_STYLES } from "../temporal/style.js";
-import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.js";
+import { READ_LEVELS } from "../../../replication/replicator.ts";
+import { parseSearchPath } from "../catalog/search-path.ts";
+import { SqlError } from "../errors.ts";
+import { INTERVAL_STYLES } from "../temporal/style.ts";
+import { ENCODINGS_HINT, encodingNamed } from "../types/encodings.ts";
 import {
   boolean,
   constant,
@@ -14,9 +14,9 @@ import {
   real,
   restricted,
   string,
-} from "./parameter.js";
-import { missingParameter } from "./postgres-parameters.js";
-import { canonicalDateStyle, canonicalTimeZone } from "./temporal.js";
+} from "./parameter.ts";
+import { missingParameter } from "./postgres-parameters.ts";
+import { canonicalDateStyle, canonicalTimeZone } from "./temporal.ts";
 
 export const ISOLATION_LEVELS: readonly string[] = [
   "read committed",

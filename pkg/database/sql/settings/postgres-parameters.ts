@@ -1,4 +1,4 @@
-import { SqlError, unsupported } from "../errors.js";
+import { SqlError, unsupported } from "../errors.ts";
 
 /** The parameters of PostgreSQL 15 that this server lacks. Most of them configure its server. */
 const MISSING = `

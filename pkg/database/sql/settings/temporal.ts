@@ -1,8 +1,8 @@
-import { parseInterval } from "../temporal/interval-input.js";
-import { offsetText, type TimeZone } from "../temporal/time-zone.js";
-import { findZone } from "../temporal/zone-names.js";
-import { SECOND } from "../types/datetime.js";
-import { invalidValue } from "./parameter.js";
+import { parseInterval } from "../temporal/interval-input.ts";
+import { offsetText, type TimeZone } from "../temporal/time-zone.ts";
+import { findZone } from "../temporal/zone-names.ts";
+import { SECOND } from "../types/datetime.ts";
+import { invalidValue } from "./parameter.ts";
 
 const FORMATS: readonly (readonly [RegExp, string])[] = [
   [/^iso$/, "ISO"],

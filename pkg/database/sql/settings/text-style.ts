@@ -1,7 +1,7 @@
-import type { DateOrder, IntervalStyle, TemporalStyle } from "../temporal/style.js";
-import { UTC } from "../temporal/time-zone.js";
-import { findZone } from "../temporal/zone-names.js";
-import { PARAMETERS } from "./parameters.js";
+import type { DateOrder, IntervalStyle, TemporalStyle } from "../temporal/style.ts";
+import { UTC } from "../temporal/time-zone.ts";
+import { findZone } from "../temporal/zone-names.ts";
+import { PARAMETERS } from "./parameters.ts";
 
 /** The settings by which values are read from text and written as text. */
 export interface TextStyle extends TemporalStyle {

@@ -1,9 +1,9 @@
-import { oneNamed } from "../compile/scope.js";
-import { SqlError, unsupported } from "../errors.js";
-import type { Expression, Name, OnConflict } from "../parser/ast.js";
-import { parseExpression } from "../parser/commands.js";
-import { columnsIn } from "../parser/walk.js";
-import { indexKeysOf, type TableDefinition, type TableIndex } from "./definition.js";
+import { oneNamed } from "../compile/scope.ts";
+import { SqlError, unsupported } from "../errors.ts";
+import type { Expression, Name, OnConflict } from "../parser/ast.ts";
+import { parseExpression } from "../parser/commands.ts";
+import { columnsIn } from "../parser/walk.ts";
+import { indexKeysOf, type TableDefinition, type TableIndex } from "./definition.ts";
 
 /**
  * Infers the unique indexes that the target of ON CONFLICT names. A partial index qualifies if the

@@ -1,5 +1,5 @@
-import { invertNames, renameKeys } from "../../../base/index.js";
-import type { ForeignKey, TableDefinition, VersionedTable } from "./definition.js";
+import { invertNames, renameKeys } from "../../../base/index.ts";
+import type { ForeignKey, TableDefinition, VersionedTable } from "./definition.ts";
 
 /** The stored names of fields, also of nested objects, where they differ from the code's. */
 const STORED_NAMES = {

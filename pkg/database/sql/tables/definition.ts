@@ -1,4 +1,4 @@
-import type { Column } from "../compile/typed.js";
+import type { Column } from "../compile/typed.ts";
 
 export interface TableColumn extends Column {
   /** Type modifiers, as in `varchar(20)` or `numeric(10, 2)`. */

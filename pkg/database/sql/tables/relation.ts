@@ -1,11 +1,11 @@
-import type { Relation } from "../compile/relations.js";
-import { type Column, quoteText } from "../compile/typed.js";
+import type { Relation } from "../compile/relations.ts";
+import { type Column, quoteText } from "../compile/typed.ts";
 import {
   indexesOf,
   isInexactNumeric,
   type TableColumn,
   type TableDefinition,
-} from "./definition.js";
+} from "./definition.ts";
 
 /**
  * Returns the name of the SQLite table that holds a keyspace. This name and the column expressions

@@ -1,20 +1,20 @@
-import { SqlError, unsupported } from "../errors.js";
-import { type Cell, floatJson, type Item, isList, unpackItems } from "../types/arrays.js";
-import { withoutPadding } from "../types/characters.js";
-import { roundMicros, roundTimestamp } from "../types/datetime.js";
-import { fitNumeric } from "../types/decimal.js";
-import { toJsonb } from "../types/json.js";
-import { checkInteger } from "../types/numbers.js";
-import { type NumericCell, numericText } from "../types/numeric.js";
-import { elementOf, isArray, type SqlType, typeInfo } from "../types/types.js";
-import type { TableColumn } from "./definition.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { type Cell, floatJson, type Item, isList, unpackItems } from "../types/arrays.ts";
+import { withoutPadding } from "../types/characters.ts";
+import { roundMicros, roundTimestamp } from "../types/datetime.ts";
+import { fitNumeric } from "../types/decimal.ts";
+import { toJsonb } from "../types/json.ts";
+import { checkInteger } from "../types/numbers.ts";
+import { type NumericCell, numericText } from "../types/numeric.ts";
+import { elementOf, isArray, type SqlType, typeInfo } from "../types/types.ts";
+import type { TableColumn } from "./definition.ts";
 import {
   decodeExact,
   EXACT_JSONB_PREFIX,
   encodeExact,
   fullNumeric,
   numericKey,
-} from "./stored-numeric.js";
+} from "./stored-numeric.ts";
 
 /** One value of a row in JSON. Equal values have the same `keyPart`. */
 export type EncodedValue = string;

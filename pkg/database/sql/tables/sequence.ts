@@ -1,13 +1,13 @@
-import { SqlError } from "../errors.js";
-import { tokenize } from "../parser/lexer.js";
-import type { SqlType } from "../types/types.js";
+import { SqlError } from "../errors.ts";
+import { tokenize } from "../parser/lexer.ts";
+import type { SqlType } from "../types/types.ts";
 import {
   type RelationName,
   type SequenceOptions,
   storedName,
   type TableDefinition,
   unqualifiedName,
-} from "./definition.js";
+} from "./definition.ts";
 
 /**
  * The ascending counter behind a sequence, from which nodes reserve blocks. Its positions are the

@@ -3,9 +3,9 @@
  * it was a JSON number: a 64-bit integer, or a double that was shown with 15 significant digits. A
  * row can hold either form until its table has been converted.
  */
-import { floatJson, type Item, packItems } from "../types/arrays.js";
-import { roundNumeric } from "../types/decimal.js";
-import { jsonMembers } from "../types/json.js";
+import { floatJson, type Item, packItems } from "../types/arrays.ts";
+import { roundNumeric } from "../types/decimal.ts";
+import { jsonMembers } from "../types/json.ts";
 import {
   isFiniteNumeric,
   NAN,
@@ -14,7 +14,7 @@ import {
   numericToInt8,
   parseNumeric,
   unpackNumeric,
-} from "../types/numeric.js";
+} from "../types/numeric.ts";
 
 /**
  * The cell's leading slash is escaped, which `JSON.stringify` never does. An encoded `numeric` is

@@ -1,5 +1,5 @@
-import { fixedZone, type TimeZone } from "./time-zone.js";
-import { abbreviationUses, findZone, unknownZone } from "./zone-names.js";
+import { fixedZone, type TimeZone } from "./time-zone.ts";
+import { abbreviationUses, findZone, unknownZone } from "./zone-names.ts";
 
 /** The abbreviations that PostgreSQL accepts by default, by their offset in minutes east of UTC. */
 const FIXED: readonly (readonly [minutes: number, names: string])[] = [

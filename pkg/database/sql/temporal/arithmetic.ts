@@ -1,5 +1,5 @@
-import { civilOf, daysInMonth, plusMonths } from "../../../storage/values/index.js";
-import { SqlError } from "../errors.js";
+import { civilOf, daysInMonth, plusMonths } from "../../../storage/values/index.ts";
+import { SqlError } from "../errors.ts";
 import {
   checkDate,
   checkTimestamp,
@@ -9,15 +9,15 @@ import {
   isInfiniteDate,
   outOfRange,
   splitMicros,
-} from "../types/datetime.js";
+} from "../types/datetime.ts";
 import {
   checkInterval,
   type Interval,
   isInt64,
   justifyHours,
   negateInterval,
-} from "../types/interval.js";
-import { type TimeZone, toInstant, toLocal } from "./time-zone.js";
+} from "../types/interval.ts";
+import { type TimeZone, toInstant, toLocal } from "./time-zone.ts";
 
 export const addDays = (date: bigint, days: bigint): bigint =>
   isInfiniteDate(date) ? date : checkDate(date + days);

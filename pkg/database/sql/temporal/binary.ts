@@ -10,7 +10,7 @@ import {
   POSTGRES_EPOCH,
   POSTGRES_EPOCH_DAYS,
   TIMESTAMP_INFINITY,
-} from "../types/datetime.js";
+} from "../types/datetime.ts";
 
 const extreme = (infinity: bigint): bigint => (infinity > 0n ? infinity : infinity - 1n);
 

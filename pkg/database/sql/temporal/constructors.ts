@@ -1,5 +1,5 @@
-import { daysInMonth, daysOf } from "../../../storage/values/index.js";
-import { SqlError } from "../errors.js";
+import { daysInMonth, daysOf } from "../../../storage/values/index.ts";
+import { SqlError } from "../errors.ts";
 import {
   checkDate,
   checkTimestamp,
@@ -10,11 +10,11 @@ import {
   POSTGRES_EPOCH,
   roundToEven,
   TIMESTAMP_INFINITY,
-} from "../types/datetime.js";
-import { checkInterval, type Interval } from "../types/interval.js";
-import { zoneArgument } from "./abbreviations.js";
-import { fixedZone, type TimeZone } from "./time-zone.js";
-import { InputFault, parseOffset } from "./tokens.js";
+} from "../types/datetime.ts";
+import { checkInterval, type Interval } from "../types/interval.ts";
+import { zoneArgument } from "./abbreviations.ts";
+import { fixedZone, type TimeZone } from "./time-zone.ts";
+import { InputFault, parseOffset } from "./tokens.ts";
 
 /** @param givenYear - negative for BC */
 export function makeDate(givenYear: bigint, givenMonth: bigint, givenDay: bigint): bigint {

@@ -1,4 +1,4 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   checkTimestamp,
   DATE_INFINITY,
@@ -10,9 +10,9 @@ import {
   splitMicros,
   TIMESTAMP_END,
   TIMESTAMP_INFINITY,
-} from "../types/datetime.js";
-import type { Interval } from "../types/interval.js";
-import { fixedZone, type TimeZone, toInstant, toLocal } from "./time-zone.js";
+} from "../types/datetime.ts";
+import type { Interval } from "../types/interval.ts";
+import { fixedZone, type TimeZone, toInstant, toLocal } from "./time-zone.ts";
 
 /** Conversions between the date and time types. Infinite values stay infinite. */
 

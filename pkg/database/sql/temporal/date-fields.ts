@@ -1,8 +1,8 @@
-import { civilOf, daysInMonth, daysOf } from "../../../storage/values/index.js";
-import type { Clock } from "../types/datetime.js";
-import { KEYWORDS } from "./keywords.js";
-import type { DateOrder } from "./style.js";
-import { fractionMicros, InputFault, int32 } from "./tokens.js";
+import { civilOf, daysInMonth, daysOf } from "../../../storage/values/index.ts";
+import type { Clock } from "../types/datetime.ts";
+import { KEYWORDS } from "./keywords.ts";
+import type { DateOrder } from "./style.ts";
+import { fractionMicros, InputFault, int32 } from "./tokens.ts";
 
 /** The parts of a date and time, as bits. The input may give each at most once. */
 export const PART = {

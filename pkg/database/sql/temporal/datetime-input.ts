@@ -1,4 +1,4 @@
-import { daysInMonth, daysOf } from "../../../storage/values/index.js";
+import { daysInMonth, daysOf } from "../../../storage/values/index.ts";
 import {
   checkDate,
   checkTimestamp,
@@ -9,12 +9,12 @@ import {
   microsOfClock,
   splitMicros,
   TIMESTAMP_INFINITY,
-} from "../types/datetime.js";
-import { findAbbreviation } from "./abbreviations.js";
-import { DateFields, PART } from "./date-fields.js";
-import { isKeyword, KEYWORDS, type Keyword, type Label } from "./keywords.js";
-import type { TemporalStyle } from "./style.js";
-import { fixedZone, secondsOf, type TimeZone, toInstant, toLocal, UTC } from "./time-zone.js";
+} from "../types/datetime.ts";
+import { findAbbreviation } from "./abbreviations.ts";
+import { DateFields, PART } from "./date-fields.ts";
+import { isKeyword, KEYWORDS, type Keyword, type Label } from "./keywords.ts";
+import type { TemporalStyle } from "./style.ts";
+import { fixedZone, secondsOf, type TimeZone, toInstant, toLocal, UTC } from "./time-zone.ts";
 import {
   fractionMicros,
   InputFault,
@@ -24,8 +24,8 @@ import {
   parsing,
   type Token,
   tokenize,
-} from "./tokens.js";
-import { findZone, unknownZone } from "./zone-names.js";
+} from "./tokens.ts";
+import { findZone, unknownZone } from "./zone-names.ts";
 
 export interface InputContext {
   readonly style: TemporalStyle;

@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek } from "../../../storage/values/index.js";
+import { civilOf, dayOfWeek } from "../../../storage/values/index.ts";
 import {
   isInfinite,
   isInfiniteDate,
@@ -6,10 +6,10 @@ import {
   splitMicros,
   timeText,
   two,
-} from "../types/datetime.js";
-import { DAY_NAMES, MONTH_NAMES } from "./names.js";
-import { DEFAULT_TEMPORAL_STYLE, type TemporalStyle } from "./style.js";
-import { offsetText, secondsOf } from "./time-zone.js";
+} from "../types/datetime.ts";
+import { DAY_NAMES, MONTH_NAMES } from "./names.ts";
+import { DEFAULT_TEMPORAL_STYLE, type TemporalStyle } from "./style.ts";
+import { offsetText, secondsOf } from "./time-zone.ts";
 
 const infinityText = (value: bigint): string => (value > 0n ? "infinity" : "-infinity");
 const yearText = (year: number): string => String(year > 0 ? year : 1 - year).padStart(4, "0");

@@ -1,4 +1,4 @@
-import { civilOf, dayOfWeek, dayOfYear, weekOf } from "../../../storage/values/index.js";
+import { civilOf, dayOfWeek, dayOfYear, weekOf } from "../../../storage/values/index.ts";
 import {
   DAY_MICROS,
   HOUR,
@@ -8,10 +8,10 @@ import {
   MINUTE,
   SECOND,
   splitMicros,
-} from "../types/datetime.js";
-import { unpackInterval } from "../types/interval.js";
-import { type Field, fieldNamed, unsupportedField } from "./fields.js";
-import { secondsOf, type TimeZone } from "./time-zone.js";
+} from "../types/datetime.ts";
+import { unpackInterval } from "../types/interval.ts";
+import { type Field, fieldNamed, unsupportedField } from "./fields.ts";
+import { secondsOf, type TimeZone } from "./time-zone.ts";
 
 /** The result of `extract` as decimal text, with PostgreSQL's scale; null for SQL's NULL. */
 type Extracted = string | null;

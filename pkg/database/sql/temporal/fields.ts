@@ -1,6 +1,6 @@
-import { SqlError } from "../errors.js";
-import { KEYWORDS } from "./keywords.js";
-import { findUnit, type Unit } from "./names.js";
+import { SqlError } from "../errors.ts";
+import { KEYWORDS } from "./keywords.ts";
+import { findUnit, type Unit } from "./names.ts";
 
 /** The first argument of `extract` and `date_trunc`. */
 export type Field = Unit | "epoch" | "julian" | "dow" | "isodow" | "doy" | "isoyear";

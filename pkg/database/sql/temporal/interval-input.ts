@@ -1,10 +1,10 @@
-import { microsOfClock, roundMicros } from "../types/datetime.js";
-import { checkInterval, type Interval, isInt64 } from "../types/interval.js";
-import { IntervalSum, UNIT_MICROS } from "./interval-sum.js";
-import { isKeyword } from "./keywords.js";
-import { findUnit, type Unit } from "./names.js";
-import type { IntervalStyle } from "./style.js";
-import { InputFault, parseClock, parsing, type Token, tokenize } from "./tokens.js";
+import { microsOfClock, roundMicros } from "../types/datetime.ts";
+import { checkInterval, type Interval, isInt64 } from "../types/interval.ts";
+import { IntervalSum, UNIT_MICROS } from "./interval-sum.ts";
+import { isKeyword } from "./keywords.ts";
+import { findUnit, type Unit } from "./names.ts";
+import type { IntervalStyle } from "./style.ts";
+import { InputFault, parseClock, parsing, type Token, tokenize } from "./tokens.ts";
 
 /** The qualifier of an interval, as in `INTERVAL '1:30' MINUTE TO SECOND(2)`. */
 export interface IntervalFields {

@@ -1,6 +1,6 @@
-import { clockOf, fractionText, timeText } from "../types/datetime.js";
-import type { Interval } from "../types/interval.js";
-import type { IntervalStyle } from "./style.js";
+import { clockOf, fractionText, timeText } from "../types/datetime.ts";
+import type { Interval } from "../types/interval.ts";
+import type { IntervalStyle } from "./style.ts";
 
 const abs = (micros: bigint): bigint => (micros < 0n ? -micros : micros);
 

@@ -1,7 +1,7 @@
-import { DAY_MICROS, HOUR, MINUTE, roundToEven, SECOND } from "../types/datetime.js";
-import { checkInterval, type Interval, isInt32, isInt64 } from "../types/interval.js";
-import type { Unit } from "./names.js";
-import { InputFault } from "./tokens.js";
+import { DAY_MICROS, HOUR, MINUTE, roundToEven, SECOND } from "../types/datetime.ts";
+import { checkInterval, type Interval, isInt32, isInt64 } from "../types/interval.ts";
+import type { Unit } from "./names.ts";
+import { InputFault } from "./tokens.ts";
 
 export const UNIT_MICROS: Readonly<Partial<Record<Unit, bigint>>> = {
   microsecond: 1n,

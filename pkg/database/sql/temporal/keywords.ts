@@ -1,4 +1,4 @@
-import { DAY_NAMES, MONTH_NAMES } from "./names.js";
+import { DAY_NAMES, MONTH_NAMES } from "./names.ts";
 
 /** What the number after a label is, as in `J2451187` or `y1999m01d08`. */
 export type Label = "year" | "month" | "day" | "hour" | "minute" | "second" | "julian" | "time";

@@ -1,6 +1,6 @@
-import { civilOf, dayOfWeek, daysInMonth, daysOf } from "../../../storage/values/index.js";
-import { DAY_SECONDS } from "../types/datetime.js";
-import { fixedZone, type TimeZone } from "./time-zone.js";
+import { civilOf, dayOfWeek, daysInMonth, daysOf } from "../../../storage/values/index.ts";
+import { DAY_SECONDS } from "../types/datetime.ts";
+import { fixedZone, type TimeZone } from "./time-zone.ts";
 
 const NAME = "<[^>]*>|[^<\\d,+-][^\\d,+-]*";
 const CLOCK = "[+-]?\\d+(?::\\d+){0,2}";

@@ -1,4 +1,4 @@
-import { type TimeZone, UTC } from "./time-zone.js";
+import { type TimeZone, UTC } from "./time-zone.ts";
 
 export const INTERVAL_STYLES = [
   "postgres",

@@ -1,13 +1,13 @@
-import { SqlError } from "../errors.js";
-import { isInt32 } from "../types/interval.js";
-import { DAY_NAMES, MONTH_NAMES } from "./names.js";
+import { SqlError } from "../errors.ts";
+import { isInt32 } from "../types/interval.ts";
+import { DAY_NAMES, MONTH_NAMES } from "./names.ts";
 import {
   isSeparator,
   type Pattern,
   parseTemplate,
   ROMAN_MONTHS,
   type TemplateItem,
-} from "./template.js";
+} from "./template.ts";
 
 type Slot =
   | "year"

@@ -1,4 +1,4 @@
-import { DAY_SECONDS, floorDiv, SECOND, two } from "../types/datetime.js";
+import { DAY_SECONDS, floorDiv, SECOND, two } from "../types/datetime.ts";
 
 /** Instants are seconds since 1970, and offsets are seconds east of UTC. */
 export interface TimeZone {

@@ -1,5 +1,5 @@
-import { civilOf, dayOfWeek, dayOfYear, daysOf, weekOf } from "../../../storage/values/index.js";
-import { SqlError } from "../errors.js";
+import { civilOf, dayOfWeek, dayOfYear, daysOf, weekOf } from "../../../storage/values/index.ts";
+import { SqlError } from "../errors.ts";
 import {
   type Clock,
   clockOf,
@@ -8,11 +8,11 @@ import {
   SECOND,
   splitMicros,
   two,
-} from "../types/datetime.js";
-import type { Interval } from "../types/interval.js";
-import { DAY_NAMES, MONTH_NAMES } from "./names.js";
-import { type Pattern, parseTemplate, ROMAN_MONTHS } from "./template.js";
-import { secondsOf, type TimeZone } from "./time-zone.js";
+} from "../types/datetime.ts";
+import type { Interval } from "../types/interval.ts";
+import { DAY_NAMES, MONTH_NAMES } from "./names.ts";
+import { type Pattern, parseTemplate, ROMAN_MONTHS } from "./template.ts";
+import { secondsOf, type TimeZone } from "./time-zone.ts";
 
 /** The fields of a timestamp, or of an interval, whose fields may be zero or negative. */
 interface Fields extends Clock {

@@ -1,6 +1,6 @@
-import { civilOf, daysInMonth, daysOf } from "../../../storage/values/index.js";
-import { weekYearStart } from "../../../storage/values/temporal/calendar.js";
-import { SqlError } from "../errors.js";
+import { civilOf, daysInMonth, daysOf } from "../../../storage/values/index.ts";
+import { weekYearStart } from "../../../storage/values/temporal/calendar.ts";
+import { SqlError } from "../errors.ts";
 import {
   checkDate,
   checkTimestamp,
@@ -8,10 +8,10 @@ import {
   JULIAN_1970,
   microsOfClock,
   roundTimestamp,
-} from "../types/datetime.js";
-import { TemplateReader, type TemplateValues } from "./template-reader.js";
-import { fixedZone, type TimeZone, toInstant } from "./time-zone.js";
-import { InputFault, parsing } from "./tokens.js";
+} from "../types/datetime.ts";
+import { TemplateReader, type TemplateValues } from "./template-reader.ts";
+import { fixedZone, type TimeZone, toInstant } from "./time-zone.ts";
+import { InputFault, parsing } from "./tokens.ts";
 
 /** @returns the astronomical year, in which 1 BC is 0 */
 function yearOf({ year = 0, century = 0, isBc, yearDigits = 0 }: TemplateValues): number {

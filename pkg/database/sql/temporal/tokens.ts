@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import { type Clock, roundToEven } from "../types/datetime.js";
+import { SqlError } from "../errors.ts";
+import { type Clock, roundToEven } from "../types/datetime.ts";
 
 /**
  * A field of a date, time or interval, in lower case. A `date` is any field with separators, which
@@ -12,8 +12,11 @@ export interface Token {
 
 /** Why a string is not a value. The caller knows the string and the type, and builds the error. */
 export class InputFault extends Error {
-  constructor(readonly kind: "syntax" | "field" | "month-or-day" | "offset") {
+  readonly kind: "syntax" | "field" | "month-or-day" | "offset";
+
+  constructor(kind: "syntax" | "field" | "month-or-day" | "offset") {
     super(kind);
+    this.kind = kind;
   }
 
   toSqlError(text: string, type: string): SqlError {

@@ -1,16 +1,16 @@
-import { civilOf, dayOfWeek, daysOf } from "../../../storage/values/index.js";
+import { civilOf, dayOfWeek, daysOf } from "../../../storage/values/index.ts";
 import {
   checkTimestamp,
   DAY_MICROS,
   floorDiv,
   isInfinite,
   splitMicros,
-} from "../types/datetime.js";
-import type { Interval } from "../types/interval.js";
-import { unknownField, unsupportedField } from "./fields.js";
-import { UNIT_MICROS, UNIT_YEARS } from "./interval-sum.js";
-import { findUnit, type Unit } from "./names.js";
-import { type TimeZone, toInstant, toLocal } from "./time-zone.js";
+} from "../types/datetime.ts";
+import type { Interval } from "../types/interval.ts";
+import { unknownField, unsupportedField } from "./fields.ts";
+import { UNIT_MICROS, UNIT_YEARS } from "./interval-sum.ts";
+import { findUnit, type Unit } from "./names.ts";
+import { type TimeZone, toInstant, toLocal } from "./time-zone.ts";
 
 function unitNamed(name: string, type: string): Unit {
   const unit = findUnit(name);

@@ -1,9 +1,9 @@
-import { ValueError, zoneOffsetAt } from "../../../storage/values/index.js";
-import { SqlError } from "../errors.js";
-import { DAY_SECONDS } from "../types/datetime.js";
-import { parsePosixZone } from "./posix-zone.js";
-import { offsetText, type TimeZone, UTC } from "./time-zone.js";
-import { ZONE_TABLE } from "./zone-table.js";
+import { ValueError, zoneOffsetAt } from "../../../storage/values/index.ts";
+import { SqlError } from "../errors.ts";
+import { DAY_SECONDS } from "../types/datetime.ts";
+import { parsePosixZone } from "./posix-zone.ts";
+import { offsetText, type TimeZone, UTC } from "./time-zone.ts";
+import { ZONE_TABLE } from "./zone-table.ts";
 
 /** An abbreviation stands for an offset from `start` on. */
 interface AbbreviationUse {

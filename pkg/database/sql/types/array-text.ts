@@ -1,4 +1,4 @@
-import { SqlError, unsupported } from "../errors.js";
+import { SqlError, unsupported } from "../errors.ts";
 import {
   type Cell,
   DIMENSIONS_MAX,
@@ -9,7 +9,7 @@ import {
   isRectangular,
   mapElements,
   tooManyDimensions,
-} from "./arrays.js";
+} from "./arrays.ts";
 
 /** Formats an array literal, such as `{1,NULL,"a b"}`. */
 export function arrayText(

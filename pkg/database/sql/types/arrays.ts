@@ -1,6 +1,6 @@
-import { SqlError, unsupported } from "../errors.js";
-import { jsonMembers } from "./json.js";
-import type { BaseType } from "./types.js";
+import { SqlError, unsupported } from "../errors.ts";
+import { jsonMembers } from "./json.ts";
+import type { BaseType } from "./types.ts";
 
 /**
  * An SQL value as SQLite represents it. Arrays, JSON and `numeric` are strings; booleans are 0 and

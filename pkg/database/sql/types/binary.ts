@@ -1,11 +1,11 @@
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   dateFromBinary,
   dateToBinary,
   timeFromBinary,
   timestampFromBinary,
   timestampToBinary,
-} from "../temporal/binary.js";
+} from "../temporal/binary.ts";
 import {
   DIMENSIONS_MAX,
   dimensionsOf,
@@ -13,10 +13,10 @@ import {
   type Item,
   packItems,
   unpackItems,
-} from "./arrays.js";
-import { roundNumeric } from "./decimal.js";
-import { packInterval, unpackInterval } from "./interval.js";
-import { checkInteger, floatCell } from "./numbers.js";
+} from "./arrays.ts";
+import { roundNumeric } from "./decimal.ts";
+import { packInterval, unpackInterval } from "./interval.ts";
+import { checkInteger, floatCell } from "./numbers.ts";
 import {
   INFINITY,
   NAN,
@@ -26,9 +26,9 @@ import {
   SCALE_MAX,
   unpackNumeric,
   ZERO,
-} from "./numeric.js";
-import { type Cell, fromText, type TextContext, toText } from "./text.js";
-import { elementOf, isArray, type SqlType, typeInfo, typeOfOid } from "./types.js";
+} from "./numeric.ts";
+import { type Cell, fromText, type TextContext, toText } from "./text.ts";
+import { elementOf, isArray, type SqlType, typeInfo, typeOfOid } from "./types.ts";
 
 const sized = (bytes: number, write: (buffer: Buffer) => void): Buffer => {
   const buffer = Buffer.allocUnsafe(bytes);

@@ -1,5 +1,5 @@
 /** The string types with a fixed size: `char(n)`, `name` and `"char"`. */
-import { unsupported } from "../errors.js";
+import { unsupported } from "../errors.ts";
 
 export const NAME_BYTES_MAX = 63;
 

@@ -1,5 +1,5 @@
-import { daysOf } from "../../../storage/values/index.js";
-import { SqlError, unsupported } from "../errors.js";
+import { daysOf } from "../../../storage/values/index.ts";
+import { SqlError, unsupported } from "../errors.ts";
 
 /**
  * A date is days since 1970, a time is microseconds since midnight, and a timestamp is microseconds

@@ -1,6 +1,6 @@
 /** Roots, logarithms and powers of `numeric`, correctly rounded at PostgreSQL 15's result scales. */
 import { Decimal } from "decimal.js";
-import { SqlError, unsupported } from "../errors.js";
+import { SqlError, unsupported } from "../errors.ts";
 import {
   divisionByZero,
   Exact,
@@ -10,8 +10,8 @@ import {
   resultScale,
   SIGNIFICANT_DIGITS_MIN,
   toCell,
-} from "./decimal.js";
-import { INTEGER_DIGITS_MAX, NAN, type NumericCell, numericOverflow } from "./numeric.js";
+} from "./decimal.ts";
+import { INTEGER_DIGITS_MAX, NAN, type NumericCell, numericOverflow } from "./numeric.ts";
 
 /** Truncates, so that the final rounding is the only one. Each use sets the precision. */
 const Inexact = Decimal.clone({ rounding: Decimal.ROUND_DOWN });

@@ -1,6 +1,6 @@
 /** Exact arithmetic on `numeric`, by decimal.js, with PostgreSQL's result scales. */
 import { Decimal } from "decimal.js";
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 import {
   INFINITY,
   INTEGER_DIGITS_MAX,
@@ -14,7 +14,7 @@ import {
   parseNumeric,
   SCALE_MAX,
   unpackNumeric,
-} from "./numeric.js";
+} from "./numeric.ts";
 
 /** With this precision, no sum, product or integer quotient is ever rounded. */
 export const Exact = Decimal.clone({ precision: 1e9, modulo: Decimal.ROUND_DOWN });

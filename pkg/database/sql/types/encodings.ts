@@ -1,5 +1,5 @@
 import { isUtf8 } from "node:buffer";
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 
 /** A client encoding. Invalid input is an error and is never replaced silently. */
 export interface Encoding {

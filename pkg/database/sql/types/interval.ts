@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import { DAY_MICROS, DAY_SECONDS, outOfRange, roundToEven } from "./datetime.js";
+import { SqlError } from "../errors.ts";
+import { DAY_MICROS, DAY_SECONDS, outOfRange, roundToEven } from "./datetime.ts";
 
 /** Months, days and microseconds are separate fields, because none converts exactly to another. */
 export interface Interval {

@@ -2,13 +2,17 @@
  * `json` and `jsonb` values are JSON text in SQLite. They are never passed through JavaScript's
  * numbers, so every digit is kept.
  */
-import { SqlError } from "../errors.js";
-import { invalidInput } from "./numbers.js";
-import { numericText, parseNumeric, SCALE_MAX } from "./numeric.js";
+import { SqlError } from "../errors.ts";
+import { invalidInput } from "./numbers.ts";
+import { numericText, parseNumeric, SCALE_MAX } from "./numeric.ts";
 
 /** A number of a `jsonb` value, in the text form of `numeric`. */
 export class JsonNumber {
-  constructor(readonly text: string) {}
+  readonly text: string;
+
+  constructor(text: string) {
+    this.text = text;
+  }
 }
 
 export type JsonObject = ReadonlyMap<string, Json>;

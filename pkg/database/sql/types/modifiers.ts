@@ -1,5 +1,5 @@
-import { SqlError } from "../errors.js";
-import type { SqlType } from "./types.js";
+import { SqlError } from "../errors.ts";
+import type { SqlType } from "./types.ts";
 
 /** The scale of a `numeric` is a signed integer of 11 bits. */
 const SCALE_MASK = 0x7ff;

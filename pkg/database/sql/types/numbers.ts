@@ -1,5 +1,5 @@
 import { Decimal } from "decimal.js";
-import { SqlError } from "../errors.js";
+import { SqlError } from "../errors.ts";
 
 export type IntegerType = "int2" | "int4" | "int8";
 export type FloatType = "float4" | "float8";

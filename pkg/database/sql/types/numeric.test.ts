@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { numericKey, shownNumeric } from "../tables/stored-numeric.js";
-import { fromBinary, toBinary } from "./binary.js";
-import { add, divide, modulo, multiply, roundNumeric, subtract, toNumeric } from "./decimal.js";
-import { numericText, parseNumeric } from "./numeric.js";
-import type { TextContext } from "./text.js";
+import { numericKey, shownNumeric } from "../tables/stored-numeric.ts";
+import { fromBinary, toBinary } from "./binary.ts";
+import { add, divide, modulo, multiply, roundNumeric, subtract, toNumeric } from "./decimal.ts";
+import { numericText, parseNumeric } from "./numeric.ts";
+import type { TextContext } from "./text.ts";
 
 /** The model: `units` times ten to the power of minus `scale`. */
 interface Fixed {

@@ -5,8 +5,8 @@
  * for each trailing zero of the fraction. Under SQLite's RTRIM collation 1.5 and 1.50 are therefore
  * equal in comparisons, groups and indexes, and each still keeps its display scale.
  */
-import { SqlError } from "../errors.js";
-import { invalidInput } from "./numbers.js";
+import { SqlError } from "../errors.ts";
+import { invalidInput } from "./numbers.ts";
 
 /** A `numeric` value in the representation above. */
 export type NumericCell = string;

@@ -3,7 +3,7 @@
  * where tools compare with them: `prorettype = 'trigger'::regtype`.
  */
 
-import type { TypeInfo } from "./types.js";
+import type { TypeInfo } from "./types.ts";
 
 export interface PseudoType extends TypeInfo {
   /** Its `typname`. */

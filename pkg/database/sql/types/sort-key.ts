@@ -1,10 +1,10 @@
 /** Keys by which SQLite compares arrays and `jsonb`, whose own text is in no useful order. */
-import { type Cell, dimensionsOf, elementsOf, unpackItems } from "./arrays.js";
-import { withoutPadding } from "./characters.js";
-import { intervalMicros, unpackInterval } from "./interval.js";
-import { documentKey } from "./json.js";
-import { numericOfInteger, parseNumeric } from "./numeric.js";
-import type { BaseType } from "./types.js";
+import { type Cell, dimensionsOf, elementsOf, unpackItems } from "./arrays.ts";
+import { withoutPadding } from "./characters.ts";
+import { intervalMicros, unpackInterval } from "./interval.ts";
+import { documentKey } from "./json.ts";
+import { numericOfInteger, parseNumeric } from "./numeric.ts";
+import type { BaseType } from "./types.ts";
 
 /** A string that is equal for equal elements, and whose UTF-8 bytes are in their order. */
 export function elementKey(cell: Exclude<Cell, null>, type: BaseType): string {

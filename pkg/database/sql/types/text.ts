@@ -1,17 +1,17 @@
-import { SqlError } from "../errors.js";
-import type { StoredLiteral } from "../parser/stored-literal.js";
-import type { TextStyle } from "../settings/text-style.js";
-import { parseDate, parseTime, parseTimestamp } from "../temporal/datetime-input.js";
-import { dateText, timestampText, timestamptzText } from "../temporal/datetime-output.js";
-import { parseInterval } from "../temporal/interval-input.js";
-import { intervalText } from "../temporal/interval-output.js";
-import { arrayText, parseArray } from "./array-text.js";
-import { type Cell, packItems, unpackItems } from "./arrays.js";
-import { toName, toSingleByte } from "./characters.js";
-import { timeText } from "./datetime.js";
-import type { Encoding } from "./encodings.js";
-import { packInterval, unpackInterval } from "./interval.js";
-import { checkEscapes, checkJson, readJson, toJsonb } from "./json.js";
+import { SqlError } from "../errors.ts";
+import type { StoredLiteral } from "../parser/stored-literal.ts";
+import type { TextStyle } from "../settings/text-style.ts";
+import { parseDate, parseTime, parseTimestamp } from "../temporal/datetime-input.ts";
+import { dateText, timestampText, timestamptzText } from "../temporal/datetime-output.ts";
+import { parseInterval } from "../temporal/interval-input.ts";
+import { intervalText } from "../temporal/interval-output.ts";
+import { arrayText, parseArray } from "./array-text.ts";
+import { type Cell, packItems, unpackItems } from "./arrays.ts";
+import { toName, toSingleByte } from "./characters.ts";
+import { timeText } from "./datetime.ts";
+import type { Encoding } from "./encodings.ts";
+import { packInterval, unpackInterval } from "./interval.ts";
+import { checkEscapes, checkJson, readJson, toJsonb } from "./json.ts";
 import {
   checkInteger,
   floatText,
@@ -19,12 +19,12 @@ import {
   parseFloatText,
   parseInteger,
   realText,
-} from "./numbers.js";
-import { numericText, parseNumeric } from "./numeric.js";
-import { escapedByteaText, roundedFloatText } from "./styled-text.js";
-import { type BaseType, elementOf, isArray, type SqlType } from "./types.js";
+} from "./numbers.ts";
+import { numericText, parseNumeric } from "./numeric.ts";
+import { escapedByteaText, roundedFloatText } from "./styled-text.ts";
+import { type BaseType, elementOf, isArray, type SqlType } from "./types.ts";
 
-export type { Cell } from "./arrays.js";
+export type { Cell } from "./arrays.ts";
 
 /** The session state that text conversion needs: its settings, OID names and the current time. */
 export interface TextContext {

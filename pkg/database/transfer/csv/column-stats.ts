@@ -1,5 +1,5 @@
 /** The evidence that the values of one column give of its type. */
-import { shown } from "../errors.js";
+import { shown } from "../errors.ts";
 import {
   type Decimal,
   isCanonicalInteger,
@@ -7,8 +7,8 @@ import {
   NULL_MARKER,
   normalizeNumber,
   plainInteger,
-} from "./numbers.js";
-import { Spellings } from "./spellings.js";
+} from "./numbers.ts";
+import { Spellings } from "./spellings.ts";
 
 const DECIMALS: readonly Decimal[] = [".", ","];
 /** A postal code, a telephone number, and a product code that resembles an exponent. */
@@ -19,6 +19,7 @@ export const DATE = /^(\d{4}[-./]\d\d?[-./]\d\d?|\d\d?[-./]\d\d?[-./]\d{4})([ T]
 const WORDS_LEAD = 100;
 
 export class ColumnStats {
+  readonly isNumeric: boolean;
   /** Whether all values are numbers with this separator, and whether one then has a fraction. */
   readonly isValid = { ".": true, ",": true };
   readonly hasFraction = { ".": false, ",": false };
@@ -47,7 +48,9 @@ export class ColumnStats {
   #firstWord: ColumnStats["example"];
 
   /** @param isNumeric - the column is declared as a number, so other values are bad rows */
-  constructor(readonly isNumeric: boolean) {}
+  constructor(isNumeric: boolean) {
+    this.isNumeric = isNumeric;
+  }
 
   get isText(): boolean {
     const hasNoType = !this.isBoolean && !this.isValid["."] && !this.isValid[","];

@@ -1,15 +1,15 @@
 /** Infers the types of columns, and their decimal separators, from all their values. */
-import { sh } from "../../../base/shell.js";
-import { inputError, shown, usageError } from "../errors.js";
-import type { ImportRun } from "../import/import-run.js";
-import { KeySet } from "../key-set.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import type { CsvOptions } from "../options.js";
-import { meaningOf } from "./column-names.js";
-import { ColumnStats } from "./column-stats.js";
-import { type Decimal, normalizeNumber } from "./numbers.js";
-import { unevenZeroIn } from "./spellings.js";
-import type { Reading, SurveyedColumn, Table } from "./table.js";
+import { sh } from "../../../base/shell.ts";
+import { inputError, shown, usageError } from "../errors.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { KeySet } from "../key-set.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import type { CsvOptions } from "../options.ts";
+import { meaningOf } from "./column-names.ts";
+import { ColumnStats } from "./column-stats.ts";
+import { type Decimal, normalizeNumber } from "./numbers.ts";
+import { unevenZeroIn } from "./spellings.ts";
+import type { Reading, SurveyedColumn, Table } from "./table.ts";
 
 export interface OpenColumn {
   readonly at: number;

@@ -1,14 +1,14 @@
-import { sh } from "../../../base/shell.js";
-import type { CsvRecord } from "../../csv/index.js";
-import { inputError, RecordError, shown, usageError } from "../errors.js";
-import type { ImportRun } from "../import/import-run.js";
-import type { InputFile } from "../input-file.js";
-import type { RelationshipFiles } from "../options.js";
-import { COMMENT, detectEdgeList } from "./edge-list.js";
-import { type Fields, headerNames, matchHeader } from "./header-line.js";
-import { type CsvLayout, detectLayout, readRecords, withoutLines } from "./layout.js";
-import { fromSpreadsheet } from "./spreadsheet.js";
-import { type CsvRow, sampleRows, type Table } from "./table.js";
+import { sh } from "../../../base/shell.ts";
+import type { CsvRecord } from "../../csv/index.ts";
+import { inputError, RecordError, shown, usageError } from "../errors.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import type { InputFile } from "../input-file.ts";
+import type { RelationshipFiles } from "../options.ts";
+import { COMMENT, detectEdgeList } from "./edge-list.ts";
+import { type Fields, headerNames, matchHeader } from "./header-line.ts";
+import { type CsvLayout, detectLayout, readRecords, withoutLines } from "./layout.ts";
+import { fromSpreadsheet } from "./spreadsheet.ts";
+import { type CsvRow, sampleRows, type Table } from "./table.ts";
 
 const TOTAL = /^\s*((grand |sub)?totals?|sum)\W*$/i;
 

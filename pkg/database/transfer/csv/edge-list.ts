@@ -1,8 +1,8 @@
 /** Recognizes the edge lists of SNAP, KONECT and NetworkX, which have comments and often no header. */
-import { delimiterOf, quoteOf } from "../file-format.js";
-import type { InputFile } from "../input-file.js";
-import type { CsvOptions, RelationshipFiles } from "../options.js";
-import { type CsvLayout, sampleOf } from "./layout.js";
+import { delimiterOf, quoteOf } from "../file-format.ts";
+import type { InputFile } from "../input-file.ts";
+import type { CsvOptions, RelationshipFiles } from "../options.ts";
+import { type CsvLayout, sampleOf } from "./layout.ts";
 
 export const COMMENT = /^\s*[#%]/;
 

@@ -1,13 +1,13 @@
-import type { JsonValue } from "../../../base/index.js";
-import { storedName } from "../../../storage/values/stored.js";
-import { RecordError, shown } from "../errors.js";
-import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.js";
-import { isTemporal } from "../import/untyped-values.js";
-import { KeySet } from "../key-set.js";
-import { parseText } from "../typed-text.js";
-import type { IdGroup } from "./graph-input.js";
-import { isCanonicalInteger } from "./numbers.js";
-import { StoredColumn } from "./stored-column.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import { RecordError, shown } from "../errors.ts";
+import { type EntityRecord, type GraphInput, isEntity, prefixOf } from "../import/graph-input.ts";
+import { isTemporal } from "../import/untyped-values.ts";
+import { KeySet } from "../key-set.ts";
+import { parseText } from "../typed-text.ts";
+import type { IdGroup } from "./graph-input.ts";
+import { isCanonicalInteger } from "./numbers.ts";
+import { StoredColumn } from "./stored-column.ts";
 
 const OPERATION_CHARS = 100;
 

@@ -1,11 +1,11 @@
 /** Decides from the header and the options which columns hold ids, labels, types and properties. */
-import { sh } from "../../../base/shell.js";
-import { inputError, shown } from "../errors.js";
-import type { EntityKind } from "../import/graph-input.js";
-import type { NodeFiles, RelationshipFiles } from "../options.js";
-import { findColumn, type GraphHeader, type HeaderColumn, type Role } from "./graph-header.js";
-import { looseName } from "./header-line.js";
-import { sampleRows, type Table } from "./table.js";
+import { sh } from "../../../base/shell.ts";
+import { inputError, shown } from "../errors.ts";
+import type { EntityKind } from "../import/graph-input.ts";
+import type { NodeFiles, RelationshipFiles } from "../options.ts";
+import { findColumn, type GraphHeader, type HeaderColumn, type Role } from "./graph-header.ts";
+import { looseName } from "./header-line.ts";
+import { sampleRows, type Table } from "./table.ts";
 
 export interface GraphColumns {
   readonly kinds: readonly EntityKind[];

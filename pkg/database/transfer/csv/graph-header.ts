@@ -1,7 +1,7 @@
 /** Assigns a role to each column of a CSV file with nodes or relationships. */
-import { inputError, shown } from "../errors.js";
-import { type TextType, textTypeNamed } from "../typed-text.js";
-import type { Table } from "./table.js";
+import { inputError, shown } from "../errors.ts";
+import { type TextType, textTypeNamed } from "../typed-text.ts";
+import type { Table } from "./table.ts";
 
 const ROLES = ["ID", "LABEL", "START_ID", "END_ID", "TYPE", "IGNORE"] as const;
 export type Role = (typeof ROLES)[number];

@@ -1,8 +1,8 @@
-import { sh } from "../../../base/shell.js";
-import { storedName } from "../../../storage/values/stored.js";
-import { inputError, RecordError, shown } from "../errors.js";
-import { declaredKeys } from "../import/entity-key.js";
-import { hasEntities } from "../import/existing-entities.js";
+import { sh } from "../../../base/shell.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import { inputError, RecordError, shown } from "../errors.ts";
+import { declaredKeys } from "../import/entity-key.ts";
+import { hasEntities } from "../import/existing-entities.ts";
 import {
   DEFAULT_TYPE,
   type EntityKind,
@@ -14,32 +14,32 @@ import {
   type Put,
   prefixOf,
   toBadRow,
-} from "../import/graph-input.js";
-import type { ImportRun } from "../import/import-run.js";
-import { isNumeric, isTemporal } from "../import/untyped-values.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import type { ImportPlan, NodeFiles, RelationshipFiles } from "../options.js";
+} from "../import/graph-input.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { isNumeric, isTemporal } from "../import/untyped-values.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import type { ImportPlan, NodeFiles, RelationshipFiles } from "../options.ts";
 import {
   ASSUMED_UTC,
   type TextStyle,
   type TextType,
   textTypeNamed,
   typeName,
-} from "../typed-text.js";
-import { meaningOf } from "./column-names.js";
-import type { ColumnStats } from "./column-stats.js";
-import { asNumbers, type OpenColumn, overridesOf, surveyColumns } from "./column-survey.js";
-import { CsvTable } from "./csv-table.js";
-import { assignColumns, type GraphColumns } from "./graph-columns.js";
-import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.js";
-import type { Fields } from "./header-line.js";
-import { JsonTable } from "./json-table.js";
-import { convertValue, keepUnchanged, storedValue, textOf } from "./json-values.js";
-import { NULL_MARKER, withoutPadding } from "./numbers.js";
-import { type PropertyColumn, PropertyReader } from "./property-reader.js";
-import { type Field, retypeFields } from "./stored-column.js";
-import { type Owners, StoredColumns } from "./stored-columns.js";
-import { type CsvRow, type JsonValues, sampleRows, type Table } from "./table.js";
+} from "../typed-text.ts";
+import { meaningOf } from "./column-names.ts";
+import type { ColumnStats } from "./column-stats.ts";
+import { asNumbers, type OpenColumn, overridesOf, surveyColumns } from "./column-survey.ts";
+import { CsvTable } from "./csv-table.ts";
+import { assignColumns, type GraphColumns } from "./graph-columns.ts";
+import { type GraphHeader, type HeaderColumn, parseGraphHeader } from "./graph-header.ts";
+import type { Fields } from "./header-line.ts";
+import { JsonTable } from "./json-table.ts";
+import { convertValue, keepUnchanged, storedValue, textOf } from "./json-values.ts";
+import { NULL_MARKER, withoutPadding } from "./numbers.ts";
+import { type PropertyColumn, PropertyReader } from "./property-reader.ts";
+import { type Field, retypeFields } from "./stored-column.ts";
+import { type Owners, StoredColumns } from "./stored-columns.ts";
+import { type CsvRow, type JsonValues, sampleRows, type Table } from "./table.ts";
 
 type Spec = NodeFiles & RelationshipFiles;
 

@@ -1,19 +1,19 @@
 /** Decides which nodes the values of an endpoint column refer to. */
 
-import type { JsonObject } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { plainName, storedName } from "../../../storage/values/stored.js";
-import { inputError, shown } from "../errors.js";
-import { isReadFrom, originalId } from "../import/element-ids.js";
-import { declaredKeys, valueText } from "../import/entity-key.js";
-import { type NodeProbe, prefixOf } from "../import/graph-input.js";
-import type { ImportRun } from "../import/import-run.js";
-import { cypherName } from "../quoting.js";
-import type { HeaderColumn } from "./graph-header.js";
-import type { CsvGraphInput, IdGroup } from "./graph-input.js";
-import { looseName } from "./header-line.js";
-import { withoutPadding } from "./numbers.js";
-import type { Table } from "./table.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { plainName, storedName } from "../../../storage/values/stored.ts";
+import { inputError, shown } from "../errors.ts";
+import { isReadFrom, originalId } from "../import/element-ids.ts";
+import { declaredKeys, valueText } from "../import/entity-key.ts";
+import { type NodeProbe, prefixOf } from "../import/graph-input.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { cypherName } from "../quoting.ts";
+import type { HeaderColumn } from "./graph-header.ts";
+import type { CsvGraphInput, IdGroup } from "./graph-input.ts";
+import { looseName } from "./header-line.ts";
+import { withoutPadding } from "./numbers.ts";
+import type { Table } from "./table.ts";
 
 interface SampledNode {
   readonly id: string;

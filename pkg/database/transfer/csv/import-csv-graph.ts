@@ -1,23 +1,23 @@
 /** The decisions that span the CSV files of one import: types, keys and endpoints. */
-import { sh } from "../../../base/shell.js";
-import { inputError, shown } from "../errors.js";
-import { importGraph } from "../import/graph-import.js";
-import type { EntityKind, GraphInput, NodeProbe } from "../import/graph-input.js";
-import type { ImportRun } from "../import/import-run.js";
-import { readExamples } from "../import/stored-types.js";
-import { KeySet } from "../key-set.js";
-import type { NodeFiles, RelationshipFiles } from "../options.js";
-import { type TextType, typeName } from "../typed-text.js";
-import { ambiguousNumbers, checkOverrides, lostZero, overridesOf } from "./column-survey.js";
-import { CsvTable } from "./csv-table.js";
-import { EndpointInput } from "./endpoint-input.js";
-import type { HeaderColumn } from "./graph-header.js";
-import { CsvGraphInput, type IdGroup } from "./graph-input.js";
-import { looseName } from "./header-line.js";
-import { IdGroups } from "./id-groups.js";
-import { holdsJson, JsonTable } from "./json-table.js";
-import type { PropertyColumn } from "./property-reader.js";
-import { unevenZeroIn } from "./spellings.js";
+import { sh } from "../../../base/shell.ts";
+import { inputError, shown } from "../errors.ts";
+import { importGraph } from "../import/graph-import.ts";
+import type { EntityKind, GraphInput, NodeProbe } from "../import/graph-input.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { readExamples } from "../import/stored-types.ts";
+import { KeySet } from "../key-set.ts";
+import type { NodeFiles, RelationshipFiles } from "../options.ts";
+import { type TextType, typeName } from "../typed-text.ts";
+import { ambiguousNumbers, checkOverrides, lostZero, overridesOf } from "./column-survey.ts";
+import { CsvTable } from "./csv-table.ts";
+import { EndpointInput } from "./endpoint-input.ts";
+import type { HeaderColumn } from "./graph-header.ts";
+import { CsvGraphInput, type IdGroup } from "./graph-input.ts";
+import { looseName } from "./header-line.ts";
+import { IdGroups } from "./id-groups.ts";
+import { holdsJson, JsonTable } from "./json-table.ts";
+import type { PropertyColumn } from "./property-reader.ts";
+import { unevenZeroIn } from "./spellings.ts";
 
 /** @param specs - each with its kind; undefined if the header decides */
 export async function importCsvGraph(

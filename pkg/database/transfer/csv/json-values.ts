@@ -1,15 +1,15 @@
 /** The values of JSON records. They keep their types, unless a header or an option converts them. */
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { withTypesOf } from "../../../storage/graph/kept-types.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { fromJson } from "../../../storage/values/json.js";
-import { setOwn, storedName, toStored } from "../../../storage/values/stored.js";
-import { RecordError } from "../errors.js";
-import { plainJson } from "../export/apoc-writer.js";
-import { tagOf } from "../export/graph-data.js";
-import { isMap } from "../import/apoc-values.js";
-import { ownValue } from "../import/untyped-values.js";
-import { parseText, type TextStyle, type TextType } from "../typed-text.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { withTypesOf } from "../../../storage/graph/kept-types.ts";
+import { ValueError } from "../../../storage/values/error.ts";
+import { fromJson } from "../../../storage/values/json.ts";
+import { setOwn, storedName, toStored } from "../../../storage/values/stored.ts";
+import { RecordError } from "../errors.ts";
+import { plainJson } from "../export/apoc-writer.ts";
+import { tagOf } from "../export/graph-data.ts";
+import { isMap } from "../import/apoc-values.ts";
+import { ownValue } from "../import/untyped-values.ts";
+import { parseText, type TextStyle, type TextType } from "../typed-text.ts";
 
 /** The tag and the text of a number that `withTypedNumbers` or an export has tagged. */
 export function taggedNumber(value: JsonValue): readonly [tag: string, text: string] | undefined {

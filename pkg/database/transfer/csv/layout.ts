@@ -1,12 +1,12 @@
 /** Finds the delimiter and the header of a CSV file from its first lines. */
 
-import { type CsvRecord, decodeRecords } from "../../csv/decoder.js";
-import { CsvError } from "../../csv/errors.js";
-import { inputError } from "../errors.js";
-import { delimiterOf, quoteOf } from "../file-format.js";
-import type { InputFile } from "../input-file.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import type { CsvOptions } from "../options.js";
+import { type CsvRecord, decodeRecords } from "../../csv/decoder.ts";
+import { CsvError } from "../../csv/errors.ts";
+import { inputError } from "../errors.ts";
+import { delimiterOf, quoteOf } from "../file-format.ts";
+import type { InputFile } from "../input-file.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import type { CsvOptions } from "../options.ts";
 
 export interface CsvLayout {
   readonly delimiter: string;

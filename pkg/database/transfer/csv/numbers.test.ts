@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { plainInteger, withoutPadding } from "./numbers.js";
+import { plainInteger, withoutPadding } from "./numbers.ts";
 
 const PARTS = ["", ..."-+019/:. ", "1234567", "99999999"];
 const TEXTS = PARTS.flatMap((a) => PARTS.flatMap((b) => PARTS.map((c) => a + b + c)));

@@ -1,14 +1,14 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { setOwn } from "../../../storage/values/stored.js";
-import { RecordError, shown } from "../errors.js";
-import { parseApocCell } from "../import/apoc-values.js";
-import { parseText, type TextStyle, type TextType } from "../typed-text.js";
-import type { ColumnStats } from "./column-stats.js";
-import type { GraphHeader } from "./graph-header.js";
-import type { Fields } from "./header-line.js";
-import { convertValue, storedValue, textOf } from "./json-values.js";
-import type { Field, StoredColumn } from "./stored-column.js";
-import type { JsonValues } from "./table.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { setOwn } from "../../../storage/values/stored.ts";
+import { RecordError, shown } from "../errors.ts";
+import { parseApocCell } from "../import/apoc-values.ts";
+import { parseText, type TextStyle, type TextType } from "../typed-text.ts";
+import type { ColumnStats } from "./column-stats.ts";
+import type { GraphHeader } from "./graph-header.ts";
+import type { Fields } from "./header-line.ts";
+import { convertValue, storedValue, textOf } from "./json-values.ts";
+import type { Field, StoredColumn } from "./stored-column.ts";
+import type { JsonValues } from "./table.ts";
 
 export interface PropertyColumn {
   readonly at: number;

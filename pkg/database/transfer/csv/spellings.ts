@@ -1,7 +1,8 @@
-import type { Decimal } from "./numbers.js";
+import type { Decimal } from "./numbers.ts";
 
 /** How the numbers of one column are written, if they have this decimal separator. */
 export class Spellings {
+  readonly decimal: Decimal;
   /** The first value such as `3.10`, whose last zero a float does not keep. */
   padded: string | undefined;
   readonly fractionLengths = new Set<number>();
@@ -10,7 +11,9 @@ export class Spellings {
   /** Whether a value has digit groups, an exponent, or an unusual sign or beginning. */
   #isIrregular = false;
 
-  constructor(readonly decimal: Decimal) {}
+  constructor(decimal: Decimal) {
+    this.decimal = decimal;
+  }
 
   /** False if no number can occur in two spellings, which saves a pass over the file. */
   get mayCollide(): boolean {

@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { setOwn } from "../../../storage/values/stored.js";
-import { RecordError, shown } from "../errors.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { setOwn } from "../../../storage/values/stored.ts";
+import { RecordError, shown } from "../errors.ts";
 import {
   describeType,
   exportedText,
@@ -11,9 +11,9 @@ import {
   readLike,
   typeOf,
   type ValueType,
-} from "../import/untyped-values.js";
-import { type TextStyle, type TextType, textTypeNamed, typeName } from "../typed-text.js";
-import { isNumber, NULL_MARKER } from "./numbers.js";
+} from "../import/untyped-values.ts";
+import { type TextStyle, type TextType, textTypeNamed, typeName } from "../typed-text.ts";
+import { isNumber, NULL_MARKER } from "./numbers.ts";
 
 export interface StoredColumnOptions {
   readonly name: string;

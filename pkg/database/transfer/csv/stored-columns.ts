@@ -1,13 +1,13 @@
-import type { JsonValue } from "../../../base/index.js";
-import { declaredKeys } from "../import/entity-key.js";
-import type { EntityKind } from "../import/graph-input.js";
-import type { ImportRun } from "../import/import-run.js";
-import { type Examples, readExamples } from "../import/stored-types.js";
-import { isNumeric, typeOf, type ValueType } from "../import/untyped-values.js";
-import { overridesOf } from "./column-survey.js";
-import type { HeaderColumn } from "./graph-header.js";
-import type { Fields } from "./header-line.js";
-import { StoredColumn, type StoredColumnOptions } from "./stored-column.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { declaredKeys } from "../import/entity-key.ts";
+import type { EntityKind } from "../import/graph-input.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { type Examples, readExamples } from "../import/stored-types.ts";
+import { isNumeric, typeOf, type ValueType } from "../import/untyped-values.ts";
+import { overridesOf } from "./column-survey.ts";
+import type { HeaderColumn } from "./graph-header.ts";
+import type { Fields } from "./header-line.ts";
+import { StoredColumn, type StoredColumnOptions } from "./stored-column.ts";
 
 /** The labels or the type of a row. */
 export interface Owners {

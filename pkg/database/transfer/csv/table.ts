@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../../base/index.js";
-import type { RecordError } from "../errors.js";
-import type { ColumnStats } from "./column-stats.js";
-import type { Fields } from "./header-line.js";
-import type { Decimal } from "./numbers.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { RecordError } from "../errors.ts";
+import type { ColumnStats } from "./column-stats.ts";
+import type { Fields } from "./header-line.ts";
+import type { Decimal } from "./numbers.ts";
 
 /** By the position of the column. Undefined for an absent field. */
 export type JsonValues = readonly (JsonValue | undefined)[];

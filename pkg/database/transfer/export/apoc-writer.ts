@@ -1,8 +1,8 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import type { PointValue } from "../../../storage/values/index.js";
-import { fromStored, plainName } from "../../../storage/values/stored.js";
-import { withSeconds } from "../../../storage/values/temporal/instants.js";
-import { type GraphData, type Output, tagOf } from "./graph-data.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import type { PointValue } from "../../../storage/values/index.ts";
+import { fromStored, plainName } from "../../../storage/values/stored.ts";
+import { withSeconds } from "../../../storage/values/temporal/instants.ts";
+import { type GraphData, type Output, tagOf } from "./graph-data.ts";
 
 /** JSON without type tags. Numbers keep their type and digits; temporal values become strings. */
 export function plainJson(value: JsonValue): string {

@@ -1,12 +1,12 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { BYTE_ORDER_MARK, formulaWarning, toSpreadsheet } from "../csv/spreadsheet.js";
-import { delimiterOf } from "../file-format.js";
-import type { EntityLine } from "../jsonl.js";
-import type { ExportOptions } from "../options.js";
-import { csvField } from "../quoting.js";
-import { asJson, toText } from "../typed-text.js";
-import { plainJson } from "./apoc-writer.js";
-import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { BYTE_ORDER_MARK, formulaWarning, toSpreadsheet } from "../csv/spreadsheet.ts";
+import { delimiterOf } from "../file-format.ts";
+import type { EntityLine } from "../jsonl.ts";
+import type { ExportOptions } from "../options.ts";
+import { csvField } from "../quoting.ts";
+import { asJson, toText } from "../typed-text.ts";
+import { plainJson } from "./apoc-writer.ts";
+import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.ts";
 
 /** A number is never a formula, although it may begin with a minus sign. */
 export type Cell = string | null | { readonly number: string };

@@ -1,8 +1,8 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { formatFloat } from "../../../storage/values/numbers.js";
-import type { EntityLine } from "../jsonl.js";
-import { cypherName } from "../quoting.js";
-import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { formatFloat } from "../../../storage/values/numbers.ts";
+import type { EntityLine } from "../jsonl.ts";
+import { cypherName } from "../quoting.ts";
+import { type GraphData, type Output, propertiesOf, tagOf, unsupported } from "./graph-data.ts";
 
 /** A script cannot choose ids, so relationships find their nodes by a temporary label and key. */
 const LABEL = "`_Imported`";

@@ -1,14 +1,14 @@
 /** Produces the lossless format on the node, from one SQL transaction. */
-import { ReplicationError } from "../../../replication/errors.js";
-import { definitionOf, isDefinition } from "../../../storage/index/definitions.js";
-import type { SchemaDefinition } from "../../../storage/index/schema-definition.js";
-import { plainName } from "../../../storage/values/index.js";
-import type { DumpOptions, SqlClient } from "../database.js";
-import { DatabaseError } from "../errors.js";
-import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, lineOf } from "../jsonl.js";
-import { cypherName, sqlString } from "../quoting.js";
-import { fetchBatches, setReadLevel } from "../sql-client.js";
-import { PROGRESS_TABLE } from "../tables/sql-progress.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { definitionOf, isDefinition } from "../../../storage/index/definitions.ts";
+import type { SchemaDefinition } from "../../../storage/index/schema-definition.ts";
+import { plainName } from "../../../storage/values/index.ts";
+import type { DumpOptions, SqlClient } from "../database.ts";
+import { DatabaseError } from "../errors.ts";
+import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, lineOf } from "../jsonl.ts";
+import { cypherName, sqlString } from "../quoting.ts";
+import { fetchBatches, setReadLevel } from "../sql-client.ts";
+import { PROGRESS_TABLE } from "../tables/sql-progress.ts";
 
 type Entry = readonly [kind: string, text: string, columns?: readonly string[]];
 

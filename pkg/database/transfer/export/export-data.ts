@@ -1,6 +1,6 @@
-import type { JsonObject } from "../../../base/index.js";
-import { DatabaseError, usageError } from "../errors.js";
-import { extensionOf, formatOf, rejectOptions } from "../file-format.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { DatabaseError, usageError } from "../errors.ts";
+import { extensionOf, formatOf, rejectOptions } from "../file-format.ts";
 import {
   type EntityLine,
   FORMAT_NAME,
@@ -8,19 +8,19 @@ import {
   type HeaderLine,
   lineOf,
   typeOfLine,
-} from "../jsonl.js";
-import type { ExportOptions, ExportResult, ExportTarget, Format } from "../options.js";
-import { fetchBatches, setReadLevel } from "../sql-client.js";
-import { checkTableName, NUMBER_TYPES } from "../tables/import-csv-table.js";
-import { plainJson, writeApoc } from "./apoc-writer.js";
-import { CsvWriter, resultCell, writeGraphCsv } from "./csv-writer.js";
-import { writeCypher } from "./cypher-writer.js";
-import { type ExportDeps, ExportRun } from "./export-run.js";
-import type { GraphData, Output } from "./graph-data.js";
-import { writeGraphml } from "./graphml-writer.js";
-import { distinctEntities, entitiesIn } from "./query-entities.js";
-import { Spool } from "./spool.js";
-import { writeSql } from "./sql-writer.js";
+} from "../jsonl.ts";
+import type { ExportOptions, ExportResult, ExportTarget, Format } from "../options.ts";
+import { fetchBatches, setReadLevel } from "../sql-client.ts";
+import { checkTableName, NUMBER_TYPES } from "../tables/import-csv-table.ts";
+import { plainJson, writeApoc } from "./apoc-writer.ts";
+import { CsvWriter, resultCell, writeGraphCsv } from "./csv-writer.ts";
+import { writeCypher } from "./cypher-writer.ts";
+import { type ExportDeps, ExportRun } from "./export-run.ts";
+import type { GraphData, Output } from "./graph-data.ts";
+import { writeGraphml } from "./graphml-writer.ts";
+import { distinctEntities, entitiesIn } from "./query-entities.ts";
+import { Spool } from "./spool.ts";
+import { writeSql } from "./sql-writer.ts";
 
 /**
  * @param given - its `parameters` are in the stored form

@@ -1,7 +1,7 @@
-import type { Database } from "../database.js";
-import type { TransferDeps } from "../import/import-run.js";
-import type { ExportOptions, ExportResult } from "../options.js";
-import { writeOutput } from "./output-file.js";
+import type { Database } from "../database.ts";
+import type { TransferDeps } from "../import/import-run.ts";
+import type { ExportOptions, ExportResult } from "../options.ts";
+import { writeOutput } from "./output-file.ts";
 
 export interface ExportDeps extends TransferDeps {
   /** Receives the file `-`. */
@@ -13,6 +13,7 @@ const CHUNK_PARTS = 2_000;
 
 /** The state that the stages of one export share: counts, warnings and progress. */
 export class ExportRun {
+  readonly options: ExportOptions;
   readonly database: Database;
   nodes = 0;
   relationships = 0;
@@ -24,10 +25,8 @@ export class ExportRun {
   readonly #warnings = new Set<string>();
   readonly #startMs: number;
 
-  constructor(
-    deps: ExportDeps,
-    readonly options: ExportOptions,
-  ) {
+  constructor(deps: ExportDeps, options: ExportOptions) {
+    this.options = options;
     this.#deps = deps;
     this.database = deps.database;
     this.#startMs = deps.clock.monotonicMs();

@@ -1,7 +1,7 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { plainName } from "../../../storage/values/stored.js";
-import { shown, TransferError } from "../errors.js";
-import type { EntityLine } from "../jsonl.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { plainName } from "../../../storage/values/stored.ts";
+import { shown, TransferError } from "../errors.ts";
+import type { EntityLine } from "../jsonl.ts";
 
 /** The input of the writers, which may read it several times. Nodes come first. */
 export interface GraphData {

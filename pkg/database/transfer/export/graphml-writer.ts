@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../../base/index.js";
-import { TYPE_ATTRIBUTE } from "../import/graphml-input.js";
-import type { EntityLine } from "../jsonl.js";
-import { type TextType, toText } from "../typed-text.js";
-import { type GraphData, type Output, propertiesOf, unsupported } from "./graph-data.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { TYPE_ATTRIBUTE } from "../import/graphml-input.ts";
+import type { EntityLine } from "../jsonl.ts";
+import { type TextType, toText } from "../typed-text.ts";
+import { type GraphData, type Output, propertiesOf, unsupported } from "./graph-data.ts";
 
 const NATIVE_TYPES: readonly TextType[] = ["string", "long", "double", "boolean"];
 /** XML 1.0 cannot represent these, even as references. */

@@ -1,9 +1,9 @@
 /** Extracts the nodes and relationships from the rows of a query. */
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { shown, usageError } from "../errors.js";
-import type { EntityLine } from "../jsonl.js";
-import { KeySet } from "../key-set.js";
-import { tagOf } from "./graph-data.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { shown, usageError } from "../errors.ts";
+import type { EntityLine } from "../jsonl.ts";
+import { KeySet } from "../key-set.ts";
+import { tagOf } from "./graph-data.ts";
 
 interface Entity {
   readonly id: string;

@@ -1,6 +1,6 @@
 import { readSync, writeFileSync } from "node:fs";
 import { StringDecoder } from "node:string_decoder";
-import { openScratchFile } from "../scratch-file.js";
+import { openScratchFile } from "../scratch-file.ts";
 
 /** Lines in a temporary file, for the formats that need a pass over the data before their header. */
 export class Spool {

@@ -1,6 +1,6 @@
-import type { DumpLine } from "../jsonl.js";
-import { copyLine } from "../quoting.js";
-import type { Output } from "./graph-data.js";
+import type { DumpLine } from "../jsonl.ts";
+import { copyLine } from "../quoting.ts";
+import type { Output } from "./graph-data.ts";
 
 /** Writes the plain format of `pg_dump`, which psql reads too. */
 export function* writeSql(lines: Iterable<string>): Output {

@@ -1,10 +1,10 @@
 /** Property values in the JSON that APOC writes. */
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { constructPoint } from "../../../storage/values/geometry.js";
-import type { Value } from "../../../storage/values/index.js";
-import { PointValue } from "../../../storage/values/point.js";
-import { fromStored, toStored } from "../../../storage/values/stored.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { ValueError } from "../../../storage/values/error.ts";
+import { constructPoint } from "../../../storage/values/geometry.ts";
+import type { Value } from "../../../storage/values/index.ts";
+import { PointValue } from "../../../storage/values/point.ts";
+import { fromStored, toStored } from "../../../storage/values/stored.ts";
 
 export const isMap = (value: unknown): value is JsonObject =>
   typeof value === "object" && value !== null && !Array.isArray(value);

@@ -1,5 +1,5 @@
 import { hash } from "node:crypto";
-import { TransferError } from "../errors.js";
+import { TransferError } from "../errors.ts";
 
 /**
  * How far an import of a script or table has come. It is stored in the database, by the

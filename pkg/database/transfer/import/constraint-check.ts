@@ -1,15 +1,15 @@
-import type { JsonValue } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { valueKey } from "../../../storage/canonical.js";
-import { hasValue } from "../../../storage/index/definitions.js";
-import { plainName, storedName } from "../../../storage/values/stored.js";
-import { shown } from "../errors.js";
-import type { KeySet } from "../key-set.js";
-import { cypherName } from "../quoting.js";
-import { covers } from "./entity-key.js";
-import type { KeyedRecord } from "./existing-entities.js";
-import { type EntityKind, NO_ID } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { valueKey } from "../../../storage/canonical.ts";
+import { hasValue } from "../../../storage/index/definitions.ts";
+import { plainName, storedName } from "../../../storage/values/stored.ts";
+import { shown } from "../errors.ts";
+import type { KeySet } from "../key-set.ts";
+import { cypherName } from "../quoting.ts";
+import { covers } from "./entity-key.ts";
+import type { KeyedRecord } from "./existing-entities.ts";
+import { type EntityKind, NO_ID } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
 
 interface Constraint {
   readonly name: string;

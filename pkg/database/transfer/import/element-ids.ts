@@ -3,11 +3,11 @@
  * and labels do, so it only suggests which entity has a key.
  */
 import { hash } from "node:crypto";
-import type { JsonValue } from "../../../base/index.js";
-import { isCanonicalInteger } from "../csv/numbers.js";
-import { type EntityKey, keyText, keyValues, valueText } from "./entity-key.js";
-import { type Put, prefixOf } from "./graph-input.js";
-import type { Lookup, StoredEntity } from "./stored-index.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { isCanonicalInteger } from "../csv/numbers.ts";
+import { type EntityKey, keyText, keyValues, valueText } from "./entity-key.ts";
+import { type Put, prefixOf } from "./graph-input.ts";
+import type { Lookup, StoredEntity } from "./stored-index.ts";
 
 /** The next id to try for a record whose id belongs to an entity with another key. */
 export const alternativeId = (key: EntityKey, put: Put): string =>

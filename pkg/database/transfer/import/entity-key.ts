@@ -1,10 +1,10 @@
 /** Keys identify entities by their values, where element ids do not. */
-import type { JsonValue } from "../../../base/index.js";
-import { valueKey } from "../../../storage/canonical.js";
-import { storedName } from "../../../storage/values/stored.js";
-import { shown, usageError } from "../errors.js";
-import type { ImportOptions } from "../options.js";
-import type { Put } from "./graph-input.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { valueKey } from "../../../storage/canonical.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import { shown, usageError } from "../errors.ts";
+import type { ImportOptions } from "../options.ts";
+import type { Put } from "./graph-input.ts";
 
 export interface EntityKey {
   /** A label or a relationship type. */

@@ -1,8 +1,8 @@
-import { sh } from "../../../base/shell.js";
-import { storedName } from "../../../storage/values/stored.js";
-import { shown, usageError } from "../errors.js";
-import { KeyMap } from "../key-map.js";
-import { alternativeId, isOfOtherGroup, isReadFrom } from "./element-ids.js";
+import { sh } from "../../../base/shell.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import { shown, usageError } from "../errors.ts";
+import { KeyMap } from "../key-map.ts";
+import { alternativeId, isOfOtherGroup, isReadFrom } from "./element-ids.ts";
 import {
   covers,
   declaredKeys,
@@ -11,8 +11,8 @@ import {
   keyName,
   keyText,
   valueText,
-} from "./entity-key.js";
-import { existingIds, type KeyedRecord, readProperty, readStored } from "./existing-entities.js";
+} from "./entity-key.ts";
+import { existingIds, type KeyedRecord, readProperty, readStored } from "./existing-entities.ts";
 import {
   type EntityKind,
   type EntityRecord,
@@ -20,10 +20,10 @@ import {
   NO_ID,
   type NodeGroup,
   prefixOf,
-} from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
-import { type Lookup, type StoredEntity, StoredIndex } from "./stored-index.js";
-import { restoreProperties } from "./untyped-values.js";
+} from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
+import { type Lookup, type StoredEntity, StoredIndex } from "./stored-index.ts";
+import { restoreProperties } from "./untyped-values.ts";
 
 export type Reject = (record: KeyedRecord, reason: string) => void;
 

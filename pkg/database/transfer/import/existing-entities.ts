@@ -1,13 +1,13 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { canonicalText } from "../../../storage/canonical.js";
-import type { Operation } from "../../../storage/graph/graph.js";
-import { storedName } from "../../../storage/values/stored.js";
-import { RecordError, shown } from "../errors.js";
-import type { EntityCounts, ImportOptions } from "../options.js";
-import { cypherName } from "../quoting.js";
-import { type EntityKey, hasSameKey, keyName } from "./entity-key.js";
-import type { EntityKind, EntityRecord, Put } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { canonicalText } from "../../../storage/canonical.ts";
+import type { Operation } from "../../../storage/graph/graph.ts";
+import { storedName } from "../../../storage/values/stored.ts";
+import { RecordError, shown } from "../errors.ts";
+import type { EntityCounts, ImportOptions } from "../options.ts";
+import { cypherName } from "../quoting.ts";
+import { type EntityKey, hasSameKey, keyName } from "./entity-key.ts";
+import type { EntityKind, EntityRecord, Put } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
 
 const PATTERNS: Readonly<Record<EntityKind, string>> = { node: "(e)", relationship: "()-[e]->()" };
 

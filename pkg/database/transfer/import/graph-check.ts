@@ -1,13 +1,13 @@
 import { createHash, hash } from "node:crypto";
-import { sh } from "../../../base/shell.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
-import { validateOperations } from "../../../storage/graph/validate.js";
-import { shown } from "../errors.js";
-import { KeySet } from "../key-set.js";
-import type { BadRow } from "../options.js";
-import { checkConstraint, readConstraints } from "./constraint-check.js";
-import type { EntityMatcher, Reject } from "./entity-matcher.js";
+import { sh } from "../../../base/shell.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.ts";
+import { validateOperations } from "../../../storage/graph/validate.ts";
+import { shown } from "../errors.ts";
+import { KeySet } from "../key-set.ts";
+import type { BadRow } from "../options.ts";
+import { checkConstraint, readConstraints } from "./constraint-check.ts";
+import type { EntityMatcher, Reject } from "./entity-matcher.ts";
 import {
   applyStoredTypes,
   decide,
@@ -15,7 +15,7 @@ import {
   hasEntities,
   type KeyedRecord,
   readStored,
-} from "./existing-entities.js";
+} from "./existing-entities.ts";
 import {
   ENTITY_KINDS,
   type EntityKind,
@@ -28,9 +28,9 @@ import {
   type NodeGroup,
   type Put,
   prefixOf,
-} from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
-import { TypeChanges } from "./type-changes.js";
+} from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
+import { TypeChanges } from "./type-changes.ts";
 
 /** The key spaces. Those of the constraints come last. */
 const SPACES = {

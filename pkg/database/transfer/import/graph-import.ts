@@ -1,10 +1,10 @@
 import { basename } from "node:path";
-import { DatabaseError, isRefusal } from "../errors.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { importKey } from "./checkpoint.js";
-import { alternativeId } from "./element-ids.js";
-import { hasSameKey } from "./entity-key.js";
-import { EntityMatcher } from "./entity-matcher.js";
+import { DatabaseError, isRefusal } from "../errors.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { importKey } from "./checkpoint.ts";
+import { alternativeId } from "./element-ids.ts";
+import { hasSameKey } from "./entity-key.ts";
+import { EntityMatcher } from "./entity-matcher.ts";
 import {
   applyStoredTypes,
   type Decision,
@@ -12,17 +12,17 @@ import {
   differs,
   type KeyedRecord,
   readStored,
-} from "./existing-entities.js";
-import { type CheckedPass, GraphCheck } from "./graph-check.js";
+} from "./existing-entities.ts";
+import { type CheckedPass, GraphCheck } from "./graph-check.ts";
 import {
   type GraphInput,
   inBatches,
   type Linker,
   NO_ID,
   type SchemaRecord,
-} from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
-import { matchKeylessRows } from "./keyless-rows.js";
+} from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
+import { matchKeylessRows } from "./keyless-rows.ts";
 
 /** Refusals that some record of the batch has caused. */
 const RECORD_ERRORS = ["INVALID", "TOO_LARGE", "CONFLICT", "CONSTRAINT_VIOLATED"];

@@ -1,8 +1,8 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.js";
-import { RecordError } from "../errors.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import type { BadRow, ImportPlan } from "../options.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.ts";
+import { RecordError } from "../errors.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import type { BadRow, ImportPlan } from "../options.ts";
 
 export type EntityKind = "node" | "relationship";
 export const ENTITY_KINDS: readonly EntityKind[] = ["node", "relationship"];

@@ -1,12 +1,12 @@
 /** Reads GraphML, with the conventions of APOC and TinkerPop for labels and types. */
 
-import type { JsonValue } from "../../../base/index.js";
-import { setOwn, storedName } from "../../../storage/values/stored.js";
-import { RecordError, shown } from "../errors.js";
-import type { InputFile } from "../input-file.js";
-import { KeySet } from "../key-set.js";
-import type { ImportPlan } from "../options.js";
-import { parseText, type TextType, textTypeNamed, typeName } from "../typed-text.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { setOwn, storedName } from "../../../storage/values/stored.ts";
+import { RecordError, shown } from "../errors.ts";
+import type { InputFile } from "../input-file.ts";
+import { KeySet } from "../key-set.ts";
+import type { ImportPlan } from "../options.ts";
+import { parseText, type TextType, textTypeNamed, typeName } from "../typed-text.ts";
 import {
   DEFAULT_TYPE,
   ENTITY_KINDS,
@@ -16,9 +16,9 @@ import {
   NO_ID,
   type Put,
   toBadRow,
-} from "./graph-input.js";
-import { type Attributes, type Element, type Key, Scanner } from "./graphml-scanner.js";
-import type { ImportRun } from "./import-run.js";
+} from "./graph-input.ts";
+import { type Attributes, type Element, type Key, Scanner } from "./graphml-scanner.ts";
+import type { ImportRun } from "./import-run.ts";
 
 /** Declares a type that GraphML lacks, and that a key named `label` is an ordinary property. */
 export const TYPE_ATTRIBUTE = "nornic:type";

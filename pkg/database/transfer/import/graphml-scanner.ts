@@ -1,6 +1,6 @@
 import sax from "sax";
-import { inputError } from "../errors.js";
-import type { EntityKind } from "./graph-input.js";
+import { inputError } from "../errors.ts";
+import type { EntityKind } from "./graph-input.ts";
 
 export type Attributes = Readonly<Record<string, string | undefined>>;
 

@@ -1,21 +1,21 @@
-import { importCsvGraph } from "../csv/import-csv-graph.js";
-import { holdsJson } from "../csv/json-table.js";
-import { TransferError, usageError } from "../errors.js";
-import { formatOf, rejectOptions } from "../file-format.js";
+import { importCsvGraph } from "../csv/import-csv-graph.ts";
+import { holdsJson } from "../csv/json-table.ts";
+import { TransferError, usageError } from "../errors.ts";
+import { formatOf, rejectOptions } from "../file-format.ts";
 import {
   EXISTING_POLICIES,
   type ImportOptions,
   type ImportResult,
   type ImportSource,
-} from "../options.js";
-import { importCypher } from "../script/import-cypher.js";
-import { importCsvTable } from "../tables/import-csv-table.js";
-import { importSql } from "../tables/import-tables.js";
-import { declaredSqlEncoding, readSqlScript } from "../tables/sql-script.js";
-import { importGraph } from "./graph-import.js";
-import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.js";
-import { type ImportDeps, ImportRun } from "./import-run.js";
-import { JsonlInput } from "./jsonl-input.js";
+} from "../options.ts";
+import { importCypher } from "../script/import-cypher.ts";
+import { importCsvTable } from "../tables/import-csv-table.ts";
+import { importSql } from "../tables/import-tables.ts";
+import { declaredSqlEncoding, readSqlScript } from "../tables/sql-script.ts";
+import { importGraph } from "./graph-import.ts";
+import { declaredXmlEncoding, GraphmlInput } from "./graphml-input.ts";
+import { type ImportDeps, ImportRun } from "./import-run.ts";
+import { JsonlInput } from "./jsonl-input.ts";
 
 const CSV_LAYOUT = [
   "delimiter",

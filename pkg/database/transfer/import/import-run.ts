@@ -1,9 +1,9 @@
-import { invariant } from "../../../base/index.js";
-import { type Clock, delay, type Timers } from "../../../runtime/index.js";
-import type { Database, GraphWriter, QueryRows, Statement } from "../database.js";
-import { DatabaseError, TransferError } from "../errors.js";
-import { InputFile, type InputOptions } from "../input-file.js";
-import { TRANSFER_LIMITS } from "../limits.js";
+import { invariant } from "../../../base/index.ts";
+import { type Clock, delay, type Timers } from "../../../runtime/index.ts";
+import type { Database, GraphWriter, QueryRows, Statement } from "../database.ts";
+import { DatabaseError, TransferError } from "../errors.ts";
+import { InputFile, type InputOptions } from "../input-file.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
 import type {
   BadRow,
   EntityCounts,
@@ -11,7 +11,7 @@ import type {
   ImportPlan,
   ImportResult,
   Progress,
-} from "../options.js";
+} from "../options.ts";
 
 export interface TransferDeps {
   readonly database: Database;
@@ -33,6 +33,7 @@ const noEntities = (): EntityCounts => ({
 
 /** The state that the stages of one import share: counts, bad rows, progress and retries. */
 export class ImportRun {
+  readonly options: ImportOptions;
   readonly writer: GraphWriter;
   readonly isOffline: boolean;
   readonly nodes = noEntities();
@@ -52,10 +53,8 @@ export class ImportRun {
   readonly #warnings = new Set<string>();
   #phase = { name: "checking" as Progress["phase"], total: 0, bytes: 0, records: 0, startMs: 0 };
 
-  constructor(
-    deps: ImportDeps,
-    readonly options: ImportOptions,
-  ) {
+  constructor(deps: ImportDeps, options: ImportOptions) {
+    this.options = options;
     this.#deps = deps;
     this.isOffline = "offline" in deps;
     this.writer = "offline" in deps ? deps.offline : deps.database;

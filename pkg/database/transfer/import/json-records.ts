@@ -1,11 +1,11 @@
 /** Splits a JSON file into records, and recognizes the documents that hold none. */
-import type { JsonObject } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { StringBuilder } from "../../../base/string-builder.js";
-import { incompleteError, inputError, RecordError } from "../errors.js";
-import type { InputFile } from "../input-file.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { isMap, withTypedNumbers } from "./apoc-values.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { StringBuilder } from "../../../base/string-builder.ts";
+import { incompleteError, inputError, RecordError } from "../errors.ts";
+import type { InputFile } from "../input-file.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { isMap, withTypedNumbers } from "./apoc-values.ts";
 
 export interface RecordText {
   readonly line: number;

@@ -1,15 +1,15 @@
 /** Reads the lossless format and APOC's JSON Lines. */
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.js";
-import { incompleteError, inputError, RecordError, shown } from "../errors.js";
-import type { InputFile } from "../input-file.js";
-import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.js";
-import { copyLine } from "../quoting.js";
-import type { SqlUnit } from "../tables/sql-unit.js";
-import { ASSUMED_UTC } from "../typed-text.js";
-import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { ValueError } from "../../../storage/values/error.ts";
+import { fromStored, setOwn, storedName, toStored } from "../../../storage/values/stored.ts";
+import { incompleteError, inputError, RecordError, shown } from "../errors.ts";
+import type { InputFile } from "../input-file.ts";
+import { type DumpLine, FORMAT_NAME, FORMAT_VERSION, typeOfLine } from "../jsonl.ts";
+import { copyLine } from "../quoting.ts";
+import type { SqlUnit } from "../tables/sql-unit.ts";
+import { ASSUMED_UTC } from "../typed-text.ts";
+import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.ts";
 import {
   ENTITY_KINDS,
   type EntityKind,
@@ -19,10 +19,10 @@ import {
   type Put,
   type SchemaRecord,
   toBadRow,
-} from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
-import { firstRecord, parseObject } from "./json-records.js";
-import { restoreProperties } from "./untyped-values.js";
+} from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
+import { firstRecord, parseObject } from "./json-records.ts";
+import { restoreProperties } from "./untyped-values.ts";
 
 type Fields = Readonly<Record<string, unknown>>;
 

@@ -1,13 +1,13 @@
 /** Keeps a changed file whose rows have neither ids nor keys from being imported twice. */
-import { sh } from "../../../base/shell.js";
-import { TransferError } from "../errors.js";
-import { KeyMap } from "../key-map.js";
-import { ALL, ENDPOINTS, keyText } from "./entity-key.js";
-import type { EntityMatcher } from "./entity-matcher.js";
-import { existingIds, type KeyedRecord } from "./existing-entities.js";
-import type { CheckedPass } from "./graph-check.js";
-import { inBatches, type Put } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
+import { sh } from "../../../base/shell.ts";
+import { TransferError } from "../errors.ts";
+import { KeyMap } from "../key-map.ts";
+import { ALL, ENDPOINTS, keyText } from "./entity-key.ts";
+import type { EntityMatcher } from "./entity-matcher.ts";
+import { existingIds, type KeyedRecord } from "./existing-entities.ts";
+import type { CheckedPass } from "./graph-check.ts";
+import { inBatches, type Put } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
 
 const labelOf = (put: Put): string => (put.op === "put_edge" ? put.type : (put.labels?.[0] ?? ""));
 

@@ -1,11 +1,11 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { isCanonicalInteger } from "../csv/numbers.js";
-import { KeyMap } from "../key-map.js";
-import { cypherName } from "../quoting.js";
-import { parseText } from "../typed-text.js";
-import { ALL, type EntityKey, keyName, keyText, keyValues, valueText } from "./entity-key.js";
-import type { Put } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { isCanonicalInteger } from "../csv/numbers.ts";
+import { KeyMap } from "../key-map.ts";
+import { cypherName } from "../quoting.ts";
+import { parseText } from "../typed-text.ts";
+import { ALL, type EntityKey, keyName, keyText, keyValues, valueText } from "./entity-key.ts";
+import type { Put } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
 
 export type StoredEntity = readonly [
   id: string,

@@ -1,8 +1,8 @@
 /** Finds out which types the stored values of a property have. */
-import type { JsonValue } from "../../../base/index.js";
-import { cypherName } from "../quoting.js";
-import type { EntityKind } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { cypherName } from "../quoting.ts";
+import type { EntityKind } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
 
 /** One stored value of each type, by the property's name. */
 export type Examples = ReadonlyMap<string, readonly JsonValue[]>;

@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../../base/index.js";
-import { isRefusal, shown } from "../errors.js";
-import type { EntityKind, EntityRecord, GraphInput, Put } from "./graph-input.js";
-import type { ImportRun } from "./import-run.js";
-import { readExamples } from "./stored-types.js";
-import { describeType, ownValue } from "./untyped-values.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { isRefusal, shown } from "../errors.ts";
+import type { EntityKind, EntityRecord, GraphInput, Put } from "./graph-input.ts";
+import type { ImportRun } from "./import-run.ts";
+import { readExamples } from "./stored-types.ts";
+import { describeType, ownValue } from "./untyped-values.ts";
 
 /** The properties of one pass that are reported, and that are looked up in the store. */
 const PROPERTIES_MAX = 200;

@@ -1,16 +1,16 @@
 /** Reads values whose type the file does not declare as the type of stored values. */
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { canonicalText } from "../../../storage/canonical.js";
-import { ValueError } from "../../../storage/values/error.js";
-import { toStored } from "../../../storage/values/stored.js";
-import { TEMPORAL_KINDS } from "../../../storage/values/value.js";
-import { isNumber, NULL_MARKER, normalizeNumber } from "../csv/numbers.js";
-import { RecordError } from "../errors.js";
-import { plainJson } from "../export/apoc-writer.js";
-import { resultCell } from "../export/csv-writer.js";
-import { tagOf } from "../export/graph-data.js";
-import { parseText, type TextStyle, type TextType, toText, typeName } from "../typed-text.js";
-import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { canonicalText } from "../../../storage/canonical.ts";
+import { ValueError } from "../../../storage/values/error.ts";
+import { toStored } from "../../../storage/values/stored.ts";
+import { TEMPORAL_KINDS } from "../../../storage/values/value.ts";
+import { isNumber, NULL_MARKER, normalizeNumber } from "../csv/numbers.ts";
+import { RecordError } from "../errors.ts";
+import { plainJson } from "../export/apoc-writer.ts";
+import { resultCell } from "../export/csv-writer.ts";
+import { tagOf } from "../export/graph-data.ts";
+import { parseText, type TextStyle, type TextType, toText, typeName } from "../typed-text.ts";
+import { fromApoc, isMap, withTypedNumbers } from "./apoc-values.ts";
 
 export type ValueType = Exclude<TextType, "json"> | "list" | "map" | "bytes";
 

@@ -1,22 +1,22 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import { LEVEL_FLOOR } from "../../../storage/apply/format-level.js";
-import { canonicalText, labelsText } from "../../../storage/canonical.js";
-import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.js";
-import { edgeRecord, nodeRecord } from "../../../storage/graph/records.js";
-import { validateOperations } from "../../../storage/graph/validate.js";
-import { definitionOf } from "../../../storage/index/definitions.js";
-import { type EntityRecord, membershipOf } from "../../../storage/index/membership.js";
-import { missingMessage, wrongTypeMessage } from "../../../storage/index/violation-messages.js";
-import { STORAGE_LIMITS } from "../../../storage/limits.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { LEVEL_FLOOR } from "../../../storage/apply/format-level.ts";
+import { canonicalText, labelsText } from "../../../storage/canonical.ts";
+import type { Operation, PutEdge, PutNode } from "../../../storage/graph/graph.ts";
+import { edgeRecord, nodeRecord } from "../../../storage/graph/records.ts";
+import { validateOperations } from "../../../storage/graph/validate.ts";
+import { definitionOf } from "../../../storage/index/definitions.ts";
+import { type EntityRecord, membershipOf } from "../../../storage/index/membership.ts";
+import { missingMessage, wrongTypeMessage } from "../../../storage/index/violation-messages.ts";
+import { STORAGE_LIMITS } from "../../../storage/limits.ts";
 import {
   StoreBuilder,
   type StoreBuilderOptions,
-} from "../../../storage/sqlite/graph/store-builder.js";
-import { withStoredNames } from "../../../storage/values/stored-names.js";
-import type { GraphWriter } from "../database.js";
-import { DatabaseError, shown, TransferError } from "../errors.js";
-import { KeySet } from "../key-set.js";
-import { TRANSFER_LIMITS } from "../limits.js";
+} from "../../../storage/sqlite/graph/store-builder.ts";
+import { withStoredNames } from "../../../storage/values/stored-names.ts";
+import type { GraphWriter } from "../database.ts";
+import { DatabaseError, shown, TransferError } from "../errors.ts";
+import { KeySet } from "../key-set.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
 
 const refusal = (code: string, message: string) => new DatabaseError("refused", code, message);
 

@@ -1,10 +1,10 @@
 /** Reads a script in the language of `cypher-shell`. */
 import { dirname, resolve } from "node:path";
-import { inputError } from "../errors.js";
-import type { InputFile } from "../input-file.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { CypherStatementSplitter, type ShellInput } from "./cypher-splitter.js";
-import { parameterMap, splitCommand, usedDatabase } from "./shell-commands.js";
+import { inputError } from "../errors.ts";
+import type { InputFile } from "../input-file.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { CypherStatementSplitter, type ShellInput } from "./cypher-splitter.ts";
+import { parameterMap, splitCommand, usedDatabase } from "./shell-commands.ts";
 
 export interface ScriptStatement {
   readonly file: string;

@@ -1,5 +1,5 @@
 import { expect, it, vi } from "vitest";
-import { CypherStatementSplitter } from "./cypher-splitter.js";
+import { CypherStatementSplitter } from "./cypher-splitter.ts";
 
 function read(text: string) {
   const reader = new CypherStatementSplitter();

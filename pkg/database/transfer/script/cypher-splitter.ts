@@ -1,4 +1,4 @@
-import { StringBuilder } from "../../../base/string-builder.js";
+import { StringBuilder } from "../../../base/string-builder.ts";
 
 /** One unit of input: a statement without its semicolon, or a command such as `:begin`. */
 export interface ShellInput {

@@ -1,4 +1,4 @@
-import type { ImportRun } from "../import/import-run.js";
+import type { ImportRun } from "../import/import-run.ts";
 
 const STRING = /'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"/g;
 const CREATED_LABEL = /\b(?:CREATE|MERGE)\s*\(\s*\w*\s*(:\s*(?:`[^`]+`|[\p{L}\p{N}_]+))/iu;
@@ -11,9 +11,12 @@ export interface Growth {
 
 /** A lower bound of the entities that the statements before a checkpoint have left in the graph. */
 export class ExpectedEntities {
+  readonly growth: Growth;
   readonly #labelled = new Map<string, number>();
 
-  constructor(readonly growth: Growth) {}
+  constructor(growth: Growth) {
+    this.growth = growth;
+  }
 
   add(statement: string): void {
     const code = statement.replace(STRING, "''");

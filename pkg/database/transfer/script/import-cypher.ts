@@ -1,9 +1,9 @@
 import { basename } from "node:path";
 import { crc32 } from "node:zlib";
-import type { JsonObject } from "../../../base/index.js";
-import type { Counters } from "../database.js";
-import { DatabaseError, incompleteError, inputError, isRefusal, TransferError } from "../errors.js";
-import { FIRST_STATEMENT, LAST_STATEMENT } from "../export/cypher-writer.js";
+import type { JsonObject } from "../../../base/index.ts";
+import type { Counters } from "../database.ts";
+import { DatabaseError, incompleteError, inputError, isRefusal, TransferError } from "../errors.ts";
+import { FIRST_STATEMENT, LAST_STATEMENT } from "../export/cypher-writer.ts";
 import {
   type Checkpoint,
   changedInputError,
@@ -12,12 +12,12 @@ import {
   resumeWarning,
   START,
   undoneImportError,
-} from "../import/checkpoint.js";
-import type { ImportRun } from "../import/import-run.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { readCypherScript, type ScriptStatement, type ScriptStep } from "./cypher-script.js";
-import { ExpectedEntities, type Growth } from "./expected-entities.js";
-import { missedRows } from "./missed-rows.js";
+} from "../import/checkpoint.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { readCypherScript, type ScriptStatement, type ScriptStep } from "./cypher-script.ts";
+import { ExpectedEntities, type Growth } from "./expected-entities.ts";
+import { missedRows } from "./missed-rows.ts";
 
 /** Statements that are cheap to repeat and need no commit of their own, unlike schema commands. */
 const GROUPABLE = /^(CREATE\s*\(|(MERGE|MATCH)\b)/i;

@@ -1,5 +1,5 @@
-import type { JsonObject } from "../../../base/index.js";
-import type { Counters } from "../database.js";
+import type { JsonObject } from "../../../base/index.ts";
+import type { Counters } from "../database.ts";
 
 const LITERAL = /'[^'\\]*(?:\\.[^'\\]*)*'|"[^"\\]*(?:\\.[^"\\]*)*"|`[^`]*`/g;
 const MATCH_THEN_CREATE = /^\s*MATCH\b.*?\b(CREATE|MERGE)\s*\(/is;

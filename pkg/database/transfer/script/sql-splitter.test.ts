@@ -1,5 +1,5 @@
 import { expect, it } from "vitest";
-import { SqlStatementSplitter } from "./sql-splitter.js";
+import { SqlStatementSplitter } from "./sql-splitter.ts";
 
 function cut(input: string): readonly string[] {
   const cutter = new SqlStatementSplitter();

@@ -1,4 +1,4 @@
-import { StringBuilder } from "../../../base/string-builder.js";
+import { StringBuilder } from "../../../base/string-builder.ts";
 
 /** The opening and closing delimiters of strings, quoted identifiers and comments. */
 const ENDS: readonly (readonly [begin: RegExp, end: RegExp])[] = [

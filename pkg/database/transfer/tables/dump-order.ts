@@ -3,7 +3,7 @@
  * entry for every row in a single transaction. So the keys are created first, and each large table
  * is loaded after the tables that it references.
  */
-import { NAME, type RowUnit, type SqlUnit, type StatementUnit } from "./sql-unit.js";
+import { NAME, type RowUnit, type SqlUnit, type StatementUnit } from "./sql-unit.ts";
 
 /** The index entries of a table within both bounds fit into one transaction. */
 const SMALL_ROWS = 20_000;

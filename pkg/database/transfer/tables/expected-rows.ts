@@ -1,6 +1,6 @@
-import type { SqlClient } from "../database.js";
-import { isRefusal } from "../errors.js";
-import { NAME, type SqlUnit } from "./sql-unit.js";
+import type { SqlClient } from "../database.ts";
+import { isRefusal } from "../errors.ts";
+import { NAME, type SqlUnit } from "./sql-unit.ts";
 
 const CREATE = new RegExp(String.raw`^CREATE\s+TABLE\s+(?:IF\s+NOT\s+EXISTS\s+)?(${NAME})`, "i");
 const INSERT = new RegExp(String.raw`^INSERT\s+INTO\s+(${NAME})\s*(?:\([^)]*\)\s*)?VALUES\b`, "i");

@@ -1,11 +1,11 @@
 import { basename } from "node:path";
-import { isRefusal, TransferError } from "../errors.js";
-import { importKey } from "../import/checkpoint.js";
-import type { ImportRun } from "../import/import-run.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { DumpOrder } from "./dump-order.js";
-import { SqlLoader } from "./sql-loader.js";
-import { isGenerated, NAME, type SqlUnit } from "./sql-unit.js";
+import { isRefusal, TransferError } from "../errors.ts";
+import { importKey } from "../import/checkpoint.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { DumpOrder } from "./dump-order.ts";
+import { SqlLoader } from "./sql-loader.ts";
+import { isGenerated, NAME, type SqlUnit } from "./sql-unit.ts";
 
 export interface SqlInput {
   readonly path: string;

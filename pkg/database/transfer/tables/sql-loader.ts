@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import type { SqlClient } from "../database.js";
-import { type DatabaseError, inputError, isRefusal, TransferError } from "../errors.js";
+import type { SqlClient } from "../database.ts";
+import { type DatabaseError, inputError, isRefusal, TransferError } from "../errors.ts";
 import {
   type Checkpoint,
   changedInputError,
@@ -8,13 +8,13 @@ import {
   resumeWarning,
   START,
   undoneImportError,
-} from "../import/checkpoint.js";
-import type { ImportRun } from "../import/import-run.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { ExpectedRows } from "./expected-rows.js";
-import { SqlProgress } from "./sql-progress.js";
-import { isGenerated, type RowUnit, type SqlUnit } from "./sql-unit.js";
-import { upsertRows } from "./table-key.js";
+} from "../import/checkpoint.ts";
+import type { ImportRun } from "../import/import-run.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { ExpectedRows } from "./expected-rows.ts";
+import { SqlProgress } from "./sql-progress.ts";
+import { isGenerated, type RowUnit, type SqlUnit } from "./sql-unit.ts";
+import { upsertRows } from "./table-key.ts";
 
 const SESSION_STATEMENT =
   /^((SET|RESET)\s(?!\s*(LOCAL|TRANSACTION|CONSTRAINTS)\b)|SELECT (pg_catalog\.)?set_config\()/i;

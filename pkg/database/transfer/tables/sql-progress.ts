@@ -1,6 +1,6 @@
-import type { SqlClient } from "../database.js";
-import { isRefusal } from "../errors.js";
-import type { Checkpoint } from "../import/checkpoint.js";
+import type { SqlClient } from "../database.ts";
+import { isRefusal } from "../errors.ts";
+import type { Checkpoint } from "../import/checkpoint.ts";
 
 export const PROGRESS_TABLE = /\bpublic\.nornic_import_[0-9a-f]{12}\b/;
 

@@ -1,9 +1,9 @@
 /** Reads a SQL script with inline COPY data, such as the plain format of `pg_dump`. */
-import { incompleteError, inputError } from "../errors.js";
-import type { InputFile } from "../input-file.js";
-import { TRANSFER_LIMITS } from "../limits.js";
-import { type SqlStatement, SqlStatementSplitter } from "../script/sql-splitter.js";
-import { NAME, type SqlUnit } from "./sql-unit.js";
+import { incompleteError, inputError } from "../errors.ts";
+import type { InputFile } from "../input-file.ts";
+import { TRANSFER_LIMITS } from "../limits.ts";
+import { type SqlStatement, SqlStatementSplitter } from "../script/sql-splitter.ts";
+import { NAME, type SqlUnit } from "./sql-unit.ts";
 
 const COPY = new RegExp(String.raw`^COPY\s+(${NAME})[\s\S]*?\bFROM\s+stdin\b\s*(\S?)`, "i");
 const LEADING_COMMENTS = /^(?:\s+|--[^\n]*|\/\*[\s\S]*?\*\/)*/;

@@ -1,4 +1,4 @@
-import type { Upsert } from "./table-key.js";
+import type { Upsert } from "./table-key.ts";
 
 interface Located {
   readonly file: string;

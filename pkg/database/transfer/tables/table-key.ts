@@ -1,8 +1,8 @@
 /** Imports rows by a unique key of their table. */
-import type { SqlClient } from "../database.js";
-import { shown, usageError } from "../errors.js";
-import type { ImportOptions } from "../options.js";
-import { sqlName, sqlString } from "../quoting.js";
+import type { SqlClient } from "../database.ts";
+import { shown, usageError } from "../errors.ts";
+import type { ImportOptions } from "../options.ts";
+import { sqlName, sqlString } from "../quoting.ts";
 
 export interface Upsert {
   readonly table: string;

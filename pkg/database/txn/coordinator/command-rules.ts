@@ -1,17 +1,17 @@
-import { CommandType } from "../../../replication/command.js";
-import { decodeEnvelope, replaceCommand } from "../../../replication/command-envelope.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { LEVEL_NEWEST } from "../../../storage/apply/format-level.js";
+import { CommandType } from "../../../replication/command.ts";
+import { decodeEnvelope, replaceCommand } from "../../../replication/command-envelope.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { LEVEL_NEWEST } from "../../../storage/apply/format-level.ts";
 import {
   REGION_COMMAND,
   type RegionOperation,
   readRegionOperation,
-} from "../../../storage/crdt/codec/region-commands.js";
-import { decodeCommand, encodeValidated, readCommand } from "../../../storage/graph/commands.js";
-import { decodeRows } from "../../../storage/tables/row-command.js";
-import { graphFootprint, mergeFootprint, operationLocks } from "./graph-footprint.js";
-import type { CommandRules } from "./leader-gate.js";
-import { rowFootprint } from "./row-footprint.js";
+} from "../../../storage/crdt/codec/region-commands.ts";
+import { decodeCommand, encodeValidated, readCommand } from "../../../storage/graph/commands.ts";
+import { decodeRows } from "../../../storage/tables/row-command.ts";
+import { graphFootprint, mergeFootprint, operationLocks } from "./graph-footprint.ts";
+import type { CommandRules } from "./leader-gate.ts";
+import { rowFootprint } from "./row-footprint.ts";
 
 /** No entity has this version, so the command fails unless its request id has a cached result. */
 const PROBE = encodeValidated(

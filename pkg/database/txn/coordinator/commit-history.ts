@@ -1,4 +1,4 @@
-import { TXN_LIMITS } from "../limits.js";
+import { TXN_LIMITS } from "../limits.ts";
 import {
   conflictsWith,
   countLocks,
@@ -6,7 +6,7 @@ import {
   type Lock,
   type LockSet,
   listLocks,
-} from "../locks/lock-modes.js";
+} from "../locks/lock-modes.ts";
 
 /**
  * Remembers the last commit that held each lock. A statement acquires its locks after it has run,

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, it } from "vitest";
-import { TXN_LIMITS } from "../limits.js";
-import type { LockMode } from "../locks/lock-modes.js";
-import { type CommitOutcome, Coordinator } from "./coordinator.js";
+import { TXN_LIMITS } from "../limits.ts";
+import type { LockMode } from "../locks/lock-modes.ts";
+import { type CommitOutcome, Coordinator } from "./coordinator.ts";
 
 interface Step {
   readonly op: "commit" | "apply" | "refuse" | "acquire" | "release" | "probe";

@@ -1,7 +1,7 @@
-import type { Clock } from "../../../runtime/index.js";
-import { TXN_LIMITS } from "../limits.js";
-import { type LockEvent, LockManager } from "../locks/lock-manager.js";
-import { countLocks, type Lock, listLocks } from "../locks/lock-modes.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { TXN_LIMITS } from "../limits.ts";
+import { type LockEvent, LockManager } from "../locks/lock-manager.ts";
+import { countLocks, type Lock, listLocks } from "../locks/lock-modes.ts";
 import {
   type AcquireRequest,
   type Change,
@@ -12,9 +12,9 @@ import {
   NO_SNAPSHOT,
   type OwnerName,
   type Verdict,
-} from "../protocol.js";
-import { CommitHistory } from "./commit-history.js";
-import type { WritesSince } from "./write-history.js";
+} from "../protocol.ts";
+import { CommitHistory } from "./commit-history.ts";
+import type { WritesSince } from "./write-history.ts";
 
 export interface CoordinatorLog {
   lastIndex(): number;

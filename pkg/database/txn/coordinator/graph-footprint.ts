@@ -5,12 +5,12 @@
  * they are a format (level 4).
  */
 
-import type { JsonValue } from "../../../base/index.js";
-import { valueKey } from "../../../storage/canonical.js";
-import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.js";
-import { isCreation } from "../../../storage/graph/creations.js";
-import type { Operation } from "../../../storage/index.js";
-import type { Lock } from "../locks/lock-modes.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { valueKey } from "../../../storage/canonical.ts";
+import { edgeKey, nodeKey } from "../../../storage/graph/command-keys.ts";
+import { isCreation } from "../../../storage/graph/creations.ts";
+import type { Operation } from "../../../storage/index.ts";
+import type { Lock } from "../locks/lock-modes.ts";
 
 /** Locked in `access share` mode by the creator of a relationship, and exclusively by a deletion. */
 export const existenceKey = (id: string): string => `x:${id}`;

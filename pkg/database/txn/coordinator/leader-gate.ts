@@ -1,17 +1,17 @@
-import type { JsonValue } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../../replication/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import type { Lock } from "../locks/lock-modes.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { GatedWrite, GateHost, WriteGate, WriteResult } from "../../../replication/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import type { Lock } from "../locks/lock-modes.ts";
 import {
   type CommitClaim,
   type CoordinatorRequest,
   type CoordinatorResponse,
   UNLOCKED_CLAIM,
   type Verdict,
-} from "../protocol.js";
-import { type CommitOutcome, Coordinator } from "./coordinator.js";
-import { type Footprint, WriteHistory } from "./write-history.js";
+} from "../protocol.ts";
+import { type CommitOutcome, Coordinator } from "./coordinator.ts";
+import { type Footprint, WriteHistory } from "./write-history.ts";
 
 /** What the gate needs to know about the state machine's commands. */
 export interface CommandRules {

@@ -1,4 +1,4 @@
-import type { RowCommand } from "../../../storage/index.js";
+import type { RowCommand } from "../../../storage/index.ts";
 
 /** The lock and validation key of a table row or an index entry. */
 export const rowKey = (space: string, key: string): string => `${space}\0${key}`;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import type { Entry } from "../../../replication/ports/index.js";
-import { TXN_LIMITS } from "../limits.js";
-import { CommitHistory } from "./commit-history.js";
-import { type HistoryLog, WriteHistory } from "./write-history.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import type { Entry } from "../../../replication/ports/index.ts";
+import { TXN_LIMITS } from "../limits.ts";
+import { CommitHistory } from "./commit-history.ts";
+import { type HistoryLog, WriteHistory } from "./write-history.ts";
 
 /** A log whose payloads list their keys, one character each. `?` cannot be decoded. */
 function setUp() {

@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../../base/index.js";
-import { decodeLevel, type Entry, type LogStore } from "../../../replication/ports/index.js";
-import { TXN_LIMITS } from "../limits.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { decodeLevel, type Entry, type LogStore } from "../../../replication/ports/index.ts";
+import { TXN_LIMITS } from "../limits.ts";
 
 export type HistoryLog = Pick<LogStore, "firstIndex" | "last" | "read">;
 

@@ -1,6 +1,6 @@
-import type { Cancel, Clock, Timers } from "../../../runtime/index.js";
-import { TXN_LIMITS } from "../limits.js";
-import type { LockService } from "./lock-service.js";
+import type { Cancel, Clock, Timers } from "../../../runtime/index.ts";
+import { TXN_LIMITS } from "../limits.ts";
+import type { LockService } from "./lock-service.ts";
 
 /** A lock owner whose locks are at the leader. */
 export interface LeaseHolder {

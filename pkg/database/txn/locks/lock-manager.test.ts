@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { type LockEvent, LockManager } from "./lock-manager.js";
-import { conflictsWith, LOCK_MODES, type Lock, type LockMode, modeBit } from "./lock-modes.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { type LockEvent, LockManager } from "./lock-manager.ts";
+import { conflictsWith, LOCK_MODES, type Lock, type LockMode, modeBit } from "./lock-modes.ts";
 
 /** "Conflicting Lock Modes" of the PostgreSQL manual. */
 const MATRIX = [

@@ -1,4 +1,4 @@
-import { conflictsWith, type Lock, type LockMode, modeBit } from "./lock-modes.js";
+import { conflictsWith, type Lock, type LockMode, modeBit } from "./lock-modes.ts";
 
 export interface LockRequest {
   /** The transaction that will hold the locks, or the session for session-level locks. */

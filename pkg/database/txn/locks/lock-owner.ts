@@ -1,18 +1,18 @@
-import type { Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/index.js";
-import type { Clock, Timers } from "../../../runtime/index.js";
-import { TransactionError } from "../errors.js";
-import { TXN_LIMITS } from "../limits.js";
+import type { Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/index.ts";
+import type { Clock, Timers } from "../../../runtime/index.ts";
+import { TransactionError } from "../errors.ts";
+import { TXN_LIMITS } from "../limits.ts";
 import type {
   AcquireRequest,
   CommitClaim,
   CoordinatorResponse,
   Grant,
   OwnerName,
-} from "../protocol.js";
-import type { Lease, LeaseHolder } from "./lease.js";
-import { type Lock, type LockSet, listLocks, modeBit, toLockSet } from "./lock-modes.js";
-import type { LockService, Propose } from "./lock-service.js";
+} from "../protocol.ts";
+import type { Lease, LeaseHolder } from "./lease.ts";
+import { type Lock, type LockSet, listLocks, modeBit, toLockSet } from "./lock-modes.ts";
+import type { LockService, Propose } from "./lock-service.ts";
 
 export interface LockOwnerDeps {
   readonly service: LockService;

@@ -1,6 +1,6 @@
-import type { JsonValue, Position } from "../../../base/index.js";
-import type { Receipt, ReplicatorClient } from "../../../replication/index.js";
-import type { CommitClaim, CoordinatorRequest, CoordinatorResponse } from "../protocol.js";
+import type { JsonValue, Position } from "../../../base/index.ts";
+import type { Receipt, ReplicatorClient } from "../../../replication/index.ts";
+import type { CommitClaim, CoordinatorRequest, CoordinatorResponse } from "../protocol.ts";
 
 /** Proposes a command. The claim goes to the leader with it, as `WriteOptions.claim`. */
 export type Propose<R extends Position = Receipt> = (claim: JsonValue | undefined) => Promise<R>;

@@ -1,4 +1,4 @@
-import { messageOf } from "../../../base/message-of.js";
+import { messageOf } from "../../../base/message-of.ts";
 import type {
   AcquireRequest,
   Arbiter,
@@ -8,9 +8,9 @@ import type {
   PeerPayload,
   ReleaseRequest,
   RenewRequest,
-} from "../../ports/index.js";
-import { ArbiterError } from "../../ports/index.js";
-import { PayloadFields } from "../../wire/index.js";
+} from "../../ports/index.ts";
+import { ArbiterError } from "../../ports/index.ts";
+import { PayloadFields } from "../../wire/index.ts";
 import {
   checkRequest,
   decide,
@@ -19,11 +19,11 @@ import {
   recordOf,
   type StoredLease,
   sameStored,
-} from "../lease.js";
-import { ARBITER_LIMITS } from "../limits.js";
-import { storedJson, toStored } from "../stored-lease.js";
-import { RecordWatch } from "../watch-record.js";
-import { EtcdError, EtcdGateway, type EtcdGatewayDeps, type EtcdValue } from "./etcd-gateway.js";
+} from "../lease.ts";
+import { ARBITER_LIMITS } from "../limits.ts";
+import { storedJson, toStored } from "../stored-lease.ts";
+import { RecordWatch } from "../watch-record.ts";
+import { EtcdError, EtcdGateway, type EtcdGatewayDeps, type EtcdValue } from "./etcd-gateway.ts";
 
 export interface EtcdArbiterDeps extends Omit<EtcdGatewayDeps, "timeoutMs"> {
   readonly clusterId: string;

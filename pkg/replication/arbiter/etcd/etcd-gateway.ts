@@ -1,7 +1,7 @@
-import { messageOf } from "../../../base/message-of.js";
-import type { HttpClient, Timers, TlsOptions } from "../../../runtime/index.js";
-import { ArbiterError, type ArbiterErrorCode } from "../../ports/index.js";
-import { ARBITER_LIMITS } from "../limits.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { HttpClient, Timers, TlsOptions } from "../../../runtime/index.ts";
+import { ArbiterError, type ArbiterErrorCode } from "../../ports/index.ts";
+import { ARBITER_LIMITS } from "../limits.ts";
 
 export interface EtcdLogin {
   readonly user: string;
@@ -282,11 +282,11 @@ export class EtcdGateway {
 }
 
 export class EtcdError extends ArbiterError {
-  constructor(
-    readonly grpcCode: number,
-    message: string,
-  ) {
+  readonly grpcCode: number;
+
+  constructor(grpcCode: number, message: string) {
     super(codeOf(grpcCode, message), message);
+    this.grpcCode = grpcCode;
   }
 
   /** The request named an etcd lease that has expired; it had no effect. */

@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { type NodeId, parseNodeId, toTerm } from "../../../base/index.js";
-import { type Clock, noMetrics } from "../../../runtime/index.js";
-import { seededRandom } from "../../../simulation/seeded-random.js";
-import { SimDisk } from "../../../simulation/sim-disk.js";
-import { VirtualTime } from "../../../simulation/virtual-time.js";
-import type { LeaseRecord, LeaseResponse } from "../../ports/index.js";
-import { MessageType } from "../../ports/index.js";
-import { ARBITER_LIMITS } from "../limits.js";
-import { LeaseRegister } from "./lease-register.js";
-import { requestMessage } from "./messages.js";
-import { witnessHandler } from "./serve-witness.js";
+import { type NodeId, parseNodeId, toTerm } from "../../../base/index.ts";
+import { type Clock, noMetrics } from "../../../runtime/index.ts";
+import { seededRandom } from "../../../simulation/seeded-random.ts";
+import { SimDisk } from "../../../simulation/sim-disk.ts";
+import { VirtualTime } from "../../../simulation/virtual-time.ts";
+import type { LeaseRecord, LeaseResponse } from "../../ports/index.ts";
+import { MessageType } from "../../ports/index.ts";
+import { ARBITER_LIMITS } from "../limits.ts";
+import { LeaseRegister } from "./lease-register.ts";
+import { requestMessage } from "./messages.ts";
+import { witnessHandler } from "./serve-witness.ts";
 
 const LIMIT = { ticksMax: 100_000 };
 const TTL_MS = 3_000;

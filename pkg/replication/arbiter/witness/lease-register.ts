@@ -1,6 +1,6 @@
-import { messageOf } from "../../../base/message-of.js";
-import type { Cancel, Clock, FileSystem, Metrics, Timers } from "../../../runtime/index.js";
-import { ArbiterError, type LeaseRecord, type LeaseResponse } from "../../ports/index.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { Cancel, Clock, FileSystem, Metrics, Timers } from "../../../runtime/index.ts";
+import { ArbiterError, type LeaseRecord, type LeaseResponse } from "../../ports/index.ts";
 import {
   checkRequest,
   decide,
@@ -10,9 +10,9 @@ import {
   type StoredLease,
   sameRecord,
   sameStored,
-} from "../lease.js";
-import { ARBITER_LIMITS } from "../limits.js";
-import { RecordFiles } from "./record-files.js";
+} from "../lease.ts";
+import { ARBITER_LIMITS } from "../limits.ts";
+import { RecordFiles } from "./record-files.ts";
 
 export interface LeaseRegisterDeps {
   readonly directory: string;

@@ -1,8 +1,8 @@
-import type { LeaseRecord, LeaseResponse, PeerMessage } from "../../ports/index.js";
-import { MessageType } from "../../ports/index.js";
-import { PayloadFields } from "../../wire/index.js";
-import type { LeaseRequest } from "../lease.js";
-import { nodeIds } from "../stored-lease.js";
+import type { LeaseRecord, LeaseResponse, PeerMessage } from "../../ports/index.ts";
+import { MessageType } from "../../ports/index.ts";
+import { PayloadFields } from "../../wire/index.ts";
+import type { LeaseRequest } from "../lease.ts";
+import { nodeIds } from "../stored-lease.ts";
 
 /**
  * A request to the witness: change the lease, read the lease record, or wait for the record to

@@ -1,12 +1,12 @@
 import { crc32 } from "node:zlib";
-import { messageOf } from "../../../base/message-of.js";
-import { readFile, replaceFile, writeAndClose } from "../../../runtime/files.js";
-import type { FileSystem } from "../../../runtime/index.js";
-import type { PeerPayload } from "../../ports/index.js";
-import { PayloadFields } from "../../wire/index.js";
-import type { StoredLease } from "../lease.js";
-import { ARBITER_LIMITS } from "../limits.js";
-import { storedJson, toStored } from "../stored-lease.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { readFile, replaceFile, writeAndClose } from "../../../runtime/files.ts";
+import type { FileSystem } from "../../../runtime/index.ts";
+import type { PeerPayload } from "../../ports/index.ts";
+import { PayloadFields } from "../../wire/index.ts";
+import type { StoredLease } from "../lease.ts";
+import { ARBITER_LIMITS } from "../limits.ts";
+import { storedJson, toStored } from "../stored-lease.ts";
 
 const FORMAT = 1;
 const SUFFIX = ".json";

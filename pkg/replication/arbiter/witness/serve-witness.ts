@@ -1,7 +1,7 @@
-import type { NodeId } from "../../../base/index.js";
-import { ArbiterError, MessageType, type PeerMessage } from "../../ports/index.js";
-import type { LeaseRegister } from "./lease-register.js";
-import { responseMessage, toRequest } from "./messages.js";
+import type { NodeId } from "../../../base/index.ts";
+import { ArbiterError, MessageType, type PeerMessage } from "../../ports/index.ts";
+import type { LeaseRegister } from "./lease-register.ts";
+import { responseMessage, toRequest } from "./messages.ts";
 
 /**
  * The request handler of the witness. `cluster` is the cluster for which the requesting node

@@ -1,6 +1,6 @@
-import { messageOf } from "../../../base/message-of.js";
-import type { Timers } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { Timers } from "../../../runtime/index.ts";
+import { ReplicationError } from "../../errors.ts";
 import {
   type AcquireRequest,
   type Arbiter,
@@ -14,10 +14,10 @@ import {
   type RenewRequest,
   type Transport,
   TransportError,
-} from "../../ports/index.js";
-import { checkRequest, type LeaseRequest } from "../lease.js";
-import { RecordWatch } from "../watch-record.js";
-import { requestMessage, toResponse, type WitnessRequest } from "./messages.js";
+} from "../../ports/index.ts";
+import { checkRequest, type LeaseRequest } from "../lease.ts";
+import { RecordWatch } from "../watch-record.ts";
+import { requestMessage, toResponse, type WitnessRequest } from "./messages.ts";
 
 /** How long one long-poll request waits for the lease record to change. */
 const WAIT_MS = 10_000;

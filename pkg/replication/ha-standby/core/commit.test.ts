@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { at, inEpoch, TestCluster, TICKS } from "../../../../test/support/cores/ha-standby.js";
-import type { HaMessage } from "../messages.js";
-import type { Rules } from "./rules.js";
+import { at, inEpoch, TestCluster, TICKS } from "../../../../test/support/cores/ha-standby.ts";
+import type { HaMessage } from "../messages.ts";
+import type { Rules } from "./rules.ts";
 
 describe("semi_sync", () => {
   it("HA-7 acknowledges a write that is durable on the primary and received by one in-sync standby", () => {

@@ -1,11 +1,11 @@
-import type { LogIndex } from "../../../base/index.js";
-import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.js";
-import type { Acknowledgeable, Durability } from "../../core/state.js";
-import { refuse } from "../../core/turn.js";
-import type { HaInput } from "./effects.js";
-import { hasAuthority, mayServeReads, peersOf, setsInForce } from "./failover/authority.js";
-import type { DeferredAck, StandbyProgress } from "./state.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.ts";
+import type { Acknowledgeable, Durability } from "../../core/state.ts";
+import { refuse } from "../../core/turn.ts";
+import type { HaInput } from "./effects.ts";
+import { hasAuthority, mayServeReads, peersOf, setsInForce } from "./failover/authority.ts";
+import type { DeferredAck, StandbyProgress } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

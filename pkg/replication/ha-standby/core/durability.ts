@@ -1,14 +1,14 @@
-import type { LogIndex, Term } from "../../../base/index.js";
-import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
-import { note, releaseHeld, setLead } from "../../core/turn.js";
-import { onTruncated } from "../../progress/index.js";
-import { advanceCommit, applyCommitted } from "./commit.js";
-import type { HaInput } from "./effects.js";
-import { advancePromotion } from "./failover/promotion.js";
-import { stepDown } from "./failover/roles.js";
-import { promiseTicks } from "./options.js";
-import { acknowledge, followCommit } from "./standby/reported-positions.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex, Term } from "../../../base/index.ts";
+import { markPersisted, recoverLog, refuseTail } from "../../core/log.ts";
+import { note, releaseHeld, setLead } from "../../core/turn.ts";
+import { onTruncated } from "../../progress/index.ts";
+import { advanceCommit, applyCommitted } from "./commit.ts";
+import type { HaInput } from "./effects.ts";
+import { advancePromotion } from "./failover/promotion.ts";
+import { stepDown } from "./failover/roles.ts";
+import { promiseTicks } from "./options.ts";
+import { acknowledge, followCommit } from "./standby/reported-positions.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

@@ -1,9 +1,9 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import type { Effect, Input, Proposal, Step } from "../../core/effects.js";
-import type { EntriesSent, SendEntries } from "../../core/sending.js";
-import type { HardState, LeaseRecord } from "../../ports/index.js";
-import type { TermRun } from "../../progress/index.js";
-import type { HaMessage } from "../messages.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import type { Effect, Input, Proposal, Step } from "../../core/effects.ts";
+import type { EntriesSent, SendEntries } from "../../core/sending.ts";
+import type { HardState, LeaseRecord } from "../../ports/index.ts";
+import type { TermRun } from "../../progress/index.ts";
+import type { HaMessage } from "../messages.ts";
 
 type Durability = Extract<Effect, { kind: "answer" }>["durability"];
 type Shared<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;

@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../../base/index.js";
-import { firstOfTerm, type LogTerms, termAt } from "../../progress/index.js";
-import type { EpochTable } from "../messages.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { firstOfTerm, type LogTerms, termAt } from "../../progress/index.ts";
+import type { EpochTable } from "../messages.ts";
 
 /**
  * Returns the epoch table: the first log index of each of the newest `runsMax` epochs. A standby

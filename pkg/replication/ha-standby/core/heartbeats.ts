@@ -1,20 +1,20 @@
-import { NO_POSITION, type NodeId, type Term } from "../../../base/index.js";
-import { leadershipOf, note, send, setLead, setPeer } from "../../core/turn.js";
+import { NO_POSITION, type NodeId, type Term } from "../../../base/index.ts";
+import { leadershipOf, note, send, setLead, setPeer } from "../../core/turn.ts";
 import {
   createProgress,
   lastPosition,
   onAcknowledged,
   onHeartbeatAcknowledged,
-} from "../../progress/index.js";
-import type { HaHeartbeatResponse, WalAck } from "../messages.js";
-import { epochTableOf } from "./epoch-table.js";
-import { coversEarlierEpochs, definitelyInSync, hasAuthority } from "./failover/authority.js";
-import { stopsInSync } from "./failover/standby-contact.js";
-import { noStandbyRefusal } from "./no-standby.js";
-import { replicateTo } from "./replication.js";
-import { newStandbyProgress } from "./standby-progress.js";
-import type { StandbyProgress } from "./state.js";
-import type { Turn } from "./turn.js";
+} from "../../progress/index.ts";
+import type { HaHeartbeatResponse, WalAck } from "../messages.ts";
+import { epochTableOf } from "./epoch-table.ts";
+import { coversEarlierEpochs, definitelyInSync, hasAuthority } from "./failover/authority.ts";
+import { stopsInSync } from "./failover/standby-contact.ts";
+import { noStandbyRefusal } from "./no-standby.ts";
+import { replicateTo } from "./replication.ts";
+import { newStandbyProgress } from "./standby-progress.ts";
+import type { StandbyProgress } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 type ReportedPositions = Pick<WalAck, "aligned" | "received" | "durable">;
 

@@ -1,5 +1,5 @@
-export type { ArbiterRequest, HaEffect, HaInput } from "./effects.js";
-export type { HaOptions } from "./options.js";
-export { RULES, type Rules } from "./rules.js";
-export type { HaState } from "./state.js";
-export { createHaCore, type HaCore } from "./step.js";
+export type { ArbiterRequest, HaEffect, HaInput } from "./effects.ts";
+export type { HaOptions } from "./options.ts";
+export { RULES, type Rules } from "./rules.ts";
+export type { HaState } from "./state.ts";
+export { createHaCore, type HaCore } from "./step.ts";

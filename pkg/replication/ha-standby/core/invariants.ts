@@ -1,7 +1,7 @@
-import { invariant } from "../../../base/index.js";
-import { assertLogInvariants } from "../../core/invariants.js";
-import { assertProgress } from "../../progress/index.js";
-import type { HaState } from "./state.js";
+import { invariant } from "../../../base/index.ts";
+import { assertLogInvariants } from "../../core/invariants.ts";
+import { assertProgress } from "../../progress/index.ts";
+import type { HaState } from "./state.ts";
 
 /** @throws InvariantViolation if the state is inconsistent */
 export function assertHaInvariants(s: HaState): void {

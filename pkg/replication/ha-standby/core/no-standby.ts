@@ -1,6 +1,6 @@
-import { holdsLease, peersOf, possiblyInSync } from "./failover/authority.js";
-import { stopsInSync } from "./failover/standby-contact.js";
-import type { Turn } from "./turn.js";
+import { holdsLease, peersOf, possiblyInSync } from "./failover/authority.ts";
+import { stopsInSync } from "./failover/standby-contact.ts";
+import type { Turn } from "./turn.ts";
 
 /**
  * HA-8: returns the error for new writes if there are too few standbys to meet the sync mode's

@@ -1,5 +1,5 @@
-import { invariant, type NodeId } from "../../../base/index.js";
-import type { SendingLimits } from "../../core/sending.js";
+import { invariant, type NodeId } from "../../../base/index.ts";
+import type { SendingLimits } from "../../core/sending.ts";
 
 /** Timeouts and intervals of the hot standby protocol, in timer ticks. */
 export interface HaTicks {

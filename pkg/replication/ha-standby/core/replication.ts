@@ -1,8 +1,8 @@
-import type { NodeId } from "../../../base/index.js";
-import { type EntriesSent, markSent, requestEntries } from "../../core/sending.js";
-import { leadershipOf, setPeer } from "../../core/turn.js";
-import { maySend, onDisconnected } from "../../progress/index.js";
-import type { Turn } from "./turn.js";
+import type { NodeId } from "../../../base/index.ts";
+import { type EntriesSent, markSent, requestEntries } from "../../core/sending.ts";
+import { leadershipOf, setPeer } from "../../core/turn.ts";
+import { maySend, onDisconnected } from "../../progress/index.ts";
+import type { Turn } from "./turn.ts";
 
 /** HA-12: sends the standby its next entries, as far as its flow-control window allows. */
 export function replicateTo(turn: Turn, to: NodeId): void {

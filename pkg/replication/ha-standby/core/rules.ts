@@ -1,5 +1,5 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import type { HardState } from "../../ports/index.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import type { HardState } from "../../ports/index.ts";
 
 interface StandbyPositions {
   readonly received: LogIndex;

@@ -1,6 +1,6 @@
-import type { LogIndex } from "../../../base/index.js";
-import { createProgress } from "../../progress/index.js";
-import type { StandbyProgress } from "./state.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { createProgress } from "../../progress/index.ts";
+import type { StandbyProgress } from "./state.ts";
 
 export function newStandbyProgress(now: number, disk: string | null): StandbyProgress {
   return {

@@ -1,10 +1,10 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import { type Durability, EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
-import type { Candidate } from "../../core/takeover.js";
-import type { LeaseRecord } from "../../ports/index.js";
-import type { Diagnosis } from "../../problem.js";
-import type { Progress } from "../../progress/index.js";
-import type { HaMessage, PositionAnswer, WalBatch } from "../messages.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import { type Durability, EMPTY_LOG_STATE, type LogState } from "../../core/state.ts";
+import type { Candidate } from "../../core/takeover.ts";
+import type { LeaseRecord } from "../../ports/index.ts";
+import type { Diagnosis } from "../../problem.ts";
+import type { Progress } from "../../progress/index.ts";
+import type { HaMessage, PositionAnswer, WalBatch } from "../messages.ts";
 
 /**
  * An applied write whose acknowledgement is delayed, either until the primary has confirmed that it

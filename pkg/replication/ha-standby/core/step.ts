@@ -1,41 +1,41 @@
-import { type LogIndex, type NodeId, type Term, unreachable } from "../../../base/index.js";
-import { onApplyRefused } from "../../core/applying.js";
-import type { Acknowledgeable } from "../../core/state.js";
-import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.js";
-import { firstOfTerm } from "../../progress/index.js";
-import type { HaMessage } from "../messages.js";
+import { type LogIndex, type NodeId, type Term, unreachable } from "../../../base/index.ts";
+import { onApplyRefused } from "../../core/applying.ts";
+import type { Acknowledgeable } from "../../core/state.ts";
+import { beginTurn, finishTurn, inSeconds, note } from "../../core/turn.ts";
+import { firstOfTerm } from "../../progress/index.ts";
+import type { HaMessage } from "../messages.ts";
 import {
   acknowledgedOnApply,
   advanceCommit,
   onApplied,
   onApplyRetry,
   releaseDeferredAcks,
-} from "./commit.js";
-import { onPersisted, onPersistRefused, onRecovered } from "./durability.js";
-import type { ArbiterOutcome, HaInput, HaStep } from "./effects.js";
+} from "./commit.ts";
+import { onPersisted, onPersistRefused, onRecovered } from "./durability.ts";
+import type { ArbiterOutcome, HaInput, HaStep } from "./effects.ts";
 import {
   advanceSwitchover,
   onPromote,
   onPromoteCommand,
   onSwitchover,
   resumeTakeover,
-} from "./failover/admin-commands.js";
-import { holdsLease } from "./failover/authority.js";
-import { onFence, onPositionQuery } from "./failover/fencing.js";
-import { updateInSyncSet } from "./failover/in-sync.js";
-import { onLeaseResponse } from "./failover/lease.js";
+} from "./failover/admin-commands.ts";
+import { holdsLease } from "./failover/authority.ts";
+import { onFence, onPositionQuery } from "./failover/fencing.ts";
+import { updateInSyncSet } from "./failover/in-sync.ts";
+import { onLeaseResponse } from "./failover/lease.ts";
 import {
   advancePromotion,
   onFenceResponse,
   onPositionResponse,
   onPromotionArbiterResponse,
-} from "./failover/promotion.js";
-import { onSuperseded, stepDown, stepDownToReclaim } from "./failover/roles.js";
-import { onHeartbeatResponse, onWalAck } from "./heartbeats.js";
-import { assertHaInvariants } from "./invariants.js";
-import { checkHaOptions, type HaOptions } from "./options.js";
-import { onEntriesSent, onUnreachable } from "./replication.js";
-import { RULES, type Rules } from "./rules.js";
+} from "./failover/promotion.ts";
+import { onSuperseded, stepDown, stepDownToReclaim } from "./failover/roles.ts";
+import { onHeartbeatResponse, onWalAck } from "./heartbeats.ts";
+import { assertHaInvariants } from "./invariants.ts";
+import { checkHaOptions, type HaOptions } from "./options.ts";
+import { onEntriesSent, onUnreachable } from "./replication.ts";
+import { RULES, type Rules } from "./rules.ts";
 import {
   onCompacted,
   onInstalled,
@@ -43,14 +43,14 @@ import {
   onSnapshotFailed,
   onSnapshotReceived,
   startInstall,
-} from "./standby/rejoin.js";
-import { isConnected, stageOf } from "./standby/stage.js";
-import { onEchoed, onHeartbeat, onWalBatch } from "./standby/wal-receiver.js";
-import { copyState, type HaState, INITIAL_HA_STATE } from "./state.js";
-import { onStalled, onTick } from "./tick.js";
-import { type HaCoreTypes, setEpoch, type Turn } from "./turn.js";
-import { type HaView, viewOf } from "./view.js";
-import { onDisk, onPropose, onRead, onStop, servesReadsIn } from "./writes.js";
+} from "./standby/rejoin.ts";
+import { isConnected, stageOf } from "./standby/stage.ts";
+import { onEchoed, onHeartbeat, onWalBatch } from "./standby/wal-receiver.ts";
+import { copyState, type HaState, INITIAL_HA_STATE } from "./state.ts";
+import { onStalled, onTick } from "./tick.ts";
+import { type HaCoreTypes, setEpoch, type Turn } from "./turn.ts";
+import { type HaView, viewOf } from "./view.ts";
+import { onDisk, onPropose, onRead, onStop, servesReadsIn } from "./writes.ts";
 
 /**
  * The replication protocol of one primary and its standbys, as a pure function of state and input.

@@ -1,28 +1,28 @@
-import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
-import { advanceCommit, releaseDeferredAcks, releaseReadyReads } from "./commit.js";
+import { leadershipOf, note, refuse, setLead } from "../../core/turn.ts";
+import { advanceCommit, releaseDeferredAcks, releaseReadyReads } from "./commit.ts";
 import {
   advanceSwitchover,
   switchOverIfDiskFull,
   switchOverIfSyncOverdue,
-} from "./failover/admin-commands.js";
+} from "./failover/admin-commands.ts";
 import {
   authorityDeadline,
   isRenewingAfterStall,
   mayServeReads,
   noteAuthority,
-} from "./failover/authority.js";
-import { updateInSyncSet } from "./failover/in-sync.js";
-import { maintainLease, renewLease } from "./failover/lease.js";
+} from "./failover/authority.ts";
+import { updateInSyncSet } from "./failover/in-sync.ts";
+import { maintainLease, renewLease } from "./failover/lease.ts";
 import {
   AUTOMATIC,
   advancePromotion,
   sendFences,
   sendPositionQueries,
   startPromotion,
-} from "./failover/promotion.js";
-import { describeSilence } from "./failover/roles.js";
-import { broadcastHeartbeat } from "./heartbeats.js";
-import type { Turn } from "./turn.js";
+} from "./failover/promotion.ts";
+import { describeSilence } from "./failover/roles.ts";
+import { broadcastHeartbeat } from "./heartbeats.ts";
+import type { Turn } from "./turn.ts";
 
 export function onTick(turn: Turn): void {
   const { s } = turn;

@@ -1,11 +1,11 @@
-import { invariant, type LogIndex, type NodeId, type Term } from "../../../base/index.js";
-import type * as core from "../../core/turn.js";
-import { lastPosition, truncated } from "../../progress/index.js";
-import type { HaMessage } from "../messages.js";
-import type { ArbiterRequest, HaEffect, HaNote } from "./effects.js";
-import type { HaOptions } from "./options.js";
-import type { Rules } from "./rules.js";
-import type { HaState } from "./state.js";
+import { invariant, type LogIndex, type NodeId, type Term } from "../../../base/index.ts";
+import type * as core from "../../core/turn.ts";
+import { lastPosition, truncated } from "../../progress/index.ts";
+import type { HaMessage } from "../messages.ts";
+import type { ArbiterRequest, HaEffect, HaNote } from "./effects.ts";
+import type { HaOptions } from "./options.ts";
+import type { Rules } from "./rules.ts";
+import type { HaState } from "./state.ts";
 
 /**
  * The types (state, messages, effects, options) with which hot standby mode instantiates the

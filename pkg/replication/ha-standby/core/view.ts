@@ -1,13 +1,13 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import { diskPressureReason } from "../../core/disk-conditions.js";
-import type { CoreView } from "../../core/effects.js";
-import { beginTurn } from "../../core/turn.js";
-import { diagnosisText } from "../../problem.js";
-import { hasAuthority } from "./failover/authority.js";
-import { type Stage, stageOf } from "./standby/stage.js";
-import type { HaState } from "./state.js";
-import type { CoreDeps, HaCoreTypes } from "./turn.js";
-import { type Refusal, refusalOf } from "./writes.js";
+import type { LogIndex, NodeId, Term } from "../../../base/index.ts";
+import { diskPressureReason } from "../../core/disk-conditions.ts";
+import type { CoreView } from "../../core/effects.ts";
+import { beginTurn } from "../../core/turn.ts";
+import { diagnosisText } from "../../problem.ts";
+import { hasAuthority } from "./failover/authority.ts";
+import { type Stage, stageOf } from "./standby/stage.ts";
+import type { HaState } from "./state.ts";
+import type { CoreDeps, HaCoreTypes } from "./turn.ts";
+import { type Refusal, refusalOf } from "./writes.ts";
 
 /** One standby as the primary sees it. */
 export interface StandbyView {

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster } from "../../../../test/support/cores/ha-standby.js";
+import { TestCluster } from "../../../../test/support/cores/ha-standby.ts";
 
 const READ = 50;
 

@@ -1,14 +1,14 @@
-import { isSafeCount, type Position, toLogIndex, toTerm } from "../../../base/index.js";
-import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../../ports/index.js";
+import { isSafeCount, type Position, toLogIndex, toTerm } from "../../../base/index.ts";
+import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../../ports/index.ts";
 import {
   badField,
   isRecord,
   PayloadFields,
   type PayloadRecord,
   toRecord,
-} from "../../wire/index.js";
-import type { WalBatch } from "../messages.js";
-import { HA_WIRE_LIMITS } from "./limits.js";
+} from "../../wire/index.ts";
+import type { WalBatch } from "../messages.ts";
+import { HA_WIRE_LIMITS } from "./limits.ts";
 
 const EMPTY = new Uint8Array(0);
 const WHERE = "wal_batch";

@@ -1,18 +1,18 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { VECTORS } from "../../../../test/support/codec-vectors.js";
-import { type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.js";
-import { ReplicationError } from "../../errors.js";
-import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
-import type { HaHeartbeat, HaMessage } from "../messages.js";
+import { VECTORS } from "../../../../test/support/codec-vectors.ts";
+import { type NodeId, toLogIndex, toTerm } from "../../../base/index.ts";
+import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.ts";
+import type { HaHeartbeat, HaMessage } from "../messages.ts";
 import {
   HA_WIRE_LIMITS,
   isExtendedMessage,
   isHaType,
   toHaMessage,
   toPeerMessage,
-} from "./index.js";
+} from "./index.ts";
 
 const ID = "n1" as NodeId;
 const SENDER = { id: ID, role: "standby", wallMs: 1_767_193_757_123, primaryLastIndex: 10 };

@@ -1,10 +1,10 @@
-import { isSafeCount, type NodeId, parseNodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import { UNREADY_CHARS_MAX } from "../../health/member-readiness.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
-import { PayloadFields } from "../../wire/index.js";
-import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "../messages.js";
-import { isExtendedBatch, pairAt, toWalBatch, toWalEntries } from "./entries.js";
-import { HA_WIRE_LIMITS } from "./limits.js";
+import { isSafeCount, type NodeId, parseNodeId, toLogIndex, toTerm } from "../../../base/index.ts";
+import { UNREADY_CHARS_MAX } from "../../health/member-readiness.ts";
+import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.ts";
+import { PayloadFields } from "../../wire/index.ts";
+import type { EpochTable, HaHeartbeat, HaHeartbeatResponse, HaMessage } from "../messages.ts";
+import { isExtendedBatch, pairAt, toWalBatch, toWalEntries } from "./entries.ts";
+import { HA_WIRE_LIMITS } from "./limits.ts";
 
 /**
  * Sender details that the wire format requires and the internal messages lack. The format is that

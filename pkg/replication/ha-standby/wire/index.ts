@@ -7,5 +7,5 @@ export {
   senderOf,
   toHaMessage,
   toPeerMessage,
-} from "./ha-wire.js";
-export { HA_WIRE_LIMITS } from "./limits.js";
+} from "./ha-wire.ts";
+export { HA_WIRE_LIMITS } from "./limits.ts";

@@ -1,6 +1,6 @@
-import type { RegionId, RequestId } from "../../../base/index.js";
-import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
-import type { RegionView } from "./state.js";
+import type { RegionId, RequestId } from "../../../base/index.ts";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.ts";
+import type { RegionView } from "./state.ts";
 
 /** The outcome of a `propose` effect. */
 export type Proposed =

@@ -1,8 +1,8 @@
-export type { Proposed, RegionEffect, RegionInput, RegionNote, RegionProposal } from "./effects.js";
-export type { RegionLag } from "./lag.js";
-export type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
-export type { RegionCoreOptions } from "./options.js";
-export { STREAM_RULES, type StreamRules } from "./rules.js";
-export type { RegionState } from "./state.js";
-export { createRegionCore, type RegionCore } from "./step.js";
-export { includes, seqOf } from "./vectors.js";
+export type { Proposed, RegionEffect, RegionInput, RegionNote, RegionProposal } from "./effects.ts";
+export type { RegionLag } from "./lag.ts";
+export type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.ts";
+export type { RegionCoreOptions } from "./options.ts";
+export { STREAM_RULES, type StreamRules } from "./rules.ts";
+export type { RegionState } from "./state.ts";
+export { createRegionCore, type RegionCore } from "./step.ts";
+export { includes, seqOf } from "./vectors.ts";

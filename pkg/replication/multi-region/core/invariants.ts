@@ -1,7 +1,7 @@
-import { invariant } from "../../../base/index.js";
-import type { RegionCoreOptions } from "./options.js";
-import { EMPTY_VECTOR, type RegionState } from "./state.js";
-import { seqOf } from "./vectors.js";
+import { invariant } from "../../../base/index.ts";
+import type { RegionCoreOptions } from "./options.ts";
+import { EMPTY_VECTOR, type RegionState } from "./state.ts";
+import { seqOf } from "./vectors.ts";
 
 /** @throws InvariantViolation when the state breaks a rule */
 export function assertRegionInvariants(state: RegionState, options: RegionCoreOptions): void {

@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import { EMPTY_VECTOR, type RegionState } from "./state.js";
-import { seqOf } from "./vectors.js";
+import type { RegionId } from "../../../base/index.ts";
+import { EMPTY_VECTOR, type RegionState } from "./state.ts";
+import { seqOf } from "./vectors.ts";
 
 export interface RegionLag {
   /** Number of local changes that the other region has not acknowledged. */

@@ -1,7 +1,7 @@
-import type { RegionId } from "../../../base/index.js";
-import type { StreamIdentity, Vector } from "../../ports/index.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { StreamIdentity, Vector } from "../../ports/index.ts";
 
-export type { Vector } from "../../ports/index.js";
+export type { Vector } from "../../ports/index.ts";
 
 /** Consecutive changes of one region. */
 export interface ChangesRun {

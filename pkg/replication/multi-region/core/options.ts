@@ -1,4 +1,4 @@
-import { invariant, type RegionId } from "../../../base/index.js";
+import { invariant, type RegionId } from "../../../base/index.ts";
 
 export interface RegionCoreOptions {
   readonly self: RegionId;

@@ -6,7 +6,7 @@ import {
   runOf,
   US,
   vector,
-} from "../../../../test/support/cores/multi-region.js";
+} from "../../../../test/support/cores/multi-region.ts";
 
 /** A leader with the given version vector. */
 function leader(have: Readonly<Record<string, number>> = {}): CoreDriver {

@@ -1,9 +1,9 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Proposed } from "./effects.js";
-import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.js";
-import { EMPTY_VECTOR, type Proposal, type Receiver } from "./state.js";
-import { note, receiverOf, setReceiver, type Turn, takeTicket } from "./turn.js";
-import { includes, join, seqOf } from "./vectors.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Proposed } from "./effects.ts";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "./messages.ts";
+import { EMPTY_VECTOR, type Proposal, type Receiver } from "./state.ts";
+import { note, receiverOf, setReceiver, type Turn, takeTicket } from "./turn.ts";
+import { includes, join, seqOf } from "./vectors.ts";
 
 /**
  * MR-33, MR-34: proposes the changes received from another region to the local Raft log, and

@@ -1,5 +1,5 @@
-import type { Vector } from "./messages.js";
-import { includes } from "./vectors.js";
+import type { Vector } from "./messages.ts";
+import { includes } from "./vectors.ts";
 
 /**
  * The decisions of the cross-region replication protocol that prevent lost changes, premature

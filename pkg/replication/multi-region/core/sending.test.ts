@@ -9,8 +9,8 @@ import {
   sent,
   US,
   vector,
-} from "../../../../test/support/cores/multi-region.js";
-import type { RequestId } from "../../../base/index.js";
+} from "../../../../test/support/cores/multi-region.ts";
+import type { RequestId } from "../../../base/index.ts";
 
 test("MR-30 a follower sends nothing", () => {
   const node = new CoreDriver();

@@ -1,9 +1,9 @@
-import type { RegionId } from "../../../base/index.js";
-import type { ChangesResponse, ChangesRun, Vector } from "./messages.js";
-import { EMPTY_VECTOR, type Sender, type SentMessage } from "./state.js";
-import { note, senderOf, setSender, type Turn, takeTicket } from "./turn.js";
-import { includes, join, seqOf } from "./vectors.js";
-import { releaseWaits } from "./waits.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { ChangesResponse, ChangesRun, Vector } from "./messages.ts";
+import { EMPTY_VECTOR, type Sender, type SentMessage } from "./state.ts";
+import { note, senderOf, setSender, type Turn, takeTicket } from "./turn.ts";
+import { includes, join, seqOf } from "./vectors.ts";
+import { releaseWaits } from "./waits.ts";
 
 /** The changes of `origin` after a sequence number. */
 interface Remainder {

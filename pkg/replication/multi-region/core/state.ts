@@ -1,5 +1,5 @@
-import type { RegionId, RequestId } from "../../../base/index.js";
-import type { Refusal, Vector } from "./messages.js";
+import type { RegionId, RequestId } from "../../../base/index.ts";
+import type { Refusal, Vector } from "./messages.ts";
 
 /**
  * The part of the region's applied state that the cross-region streaming protocol reads. Each

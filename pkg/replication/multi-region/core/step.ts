@@ -1,10 +1,10 @@
-import { type RegionId, unreachable } from "../../../base/index.js";
-import type { RegionInput, RegionStep } from "./effects.js";
-import { assertRegionInvariants } from "./invariants.js";
-import { lagOf, type RegionLag } from "./lag.js";
-import { checkRegionOptions, type RegionCoreOptions } from "./options.js";
-import { endReceiving, onProposed, onRequest } from "./receiving.js";
-import { STREAM_RULES, type StreamRules } from "./rules.js";
+import { type RegionId, unreachable } from "../../../base/index.ts";
+import type { RegionInput, RegionStep } from "./effects.ts";
+import { assertRegionInvariants } from "./invariants.ts";
+import { lagOf, type RegionLag } from "./lag.ts";
+import { checkRegionOptions, type RegionCoreOptions } from "./options.ts";
+import { endReceiving, onProposed, onRequest } from "./receiving.ts";
+import { STREAM_RULES, type StreamRules } from "./rules.ts";
 import {
   advanceSender,
   onLoaded,
@@ -12,11 +12,11 @@ import {
   onPeerChanged,
   onReply,
   onUnreachable,
-} from "./sending.js";
-import { INITIAL_REGION_STATE, type RegionState, type RegionView } from "./state.js";
-import type { Turn } from "./turn.js";
-import { seqOf } from "./vectors.js";
-import { endWaits, onCancelWait, onWait } from "./waits.js";
+} from "./sending.ts";
+import { INITIAL_REGION_STATE, type RegionState, type RegionView } from "./state.ts";
+import type { Turn } from "./turn.ts";
+import { seqOf } from "./vectors.ts";
+import { endWaits, onCancelWait, onWait } from "./waits.ts";
 
 /** The cross-region streaming protocol of one node, as a pure function of state and input. */
 export interface RegionCore {

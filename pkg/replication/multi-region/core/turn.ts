@@ -1,8 +1,8 @@
-import type { RegionId } from "../../../base/index.js";
-import type { RegionEffect, RegionNote } from "./effects.js";
-import type { RegionCoreOptions } from "./options.js";
-import type { StreamRules } from "./rules.js";
-import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender } from "./state.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { RegionEffect, RegionNote } from "./effects.ts";
+import type { RegionCoreOptions } from "./options.ts";
+import type { StreamRules } from "./rules.ts";
+import { NEW_RECEIVER, NEW_SENDER, type Receiver, type RegionState, type Sender } from "./state.ts";
 
 type MutableState = { -readonly [Key in keyof RegionState]: RegionState[Key] };
 

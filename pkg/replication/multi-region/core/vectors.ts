@@ -1,5 +1,5 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Vector } from "./messages.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Vector } from "./messages.ts";
 
 export function seqOf(vector: Vector, region: RegionId): number {
   return vector.get(region) ?? 0;

@@ -1,6 +1,6 @@
-import type { RequestId } from "../../../base/index.js";
-import type { Turn } from "./turn.js";
-import { seqOf } from "./vectors.js";
+import type { RequestId } from "../../../base/index.ts";
+import type { Turn } from "./turn.ts";
+import { seqOf } from "./vectors.ts";
 
 /** MR-38: holds a client's response until another region has its write. */
 export function onWait(turn: Turn, request: RequestId, seq: number): void {

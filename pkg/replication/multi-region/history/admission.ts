@@ -1,6 +1,6 @@
-import type { Clock } from "../../../runtime/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import { REGION_HISTORY_RULES as RULES } from "./rules.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import { REGION_HISTORY_RULES as RULES } from "./rules.ts";
 
 export interface WriteAdmissionDeps {
   readonly clock: Clock;

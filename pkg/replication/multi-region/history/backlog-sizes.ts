@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import type { RegionInfo, RegionLog, RegionResults, Vector } from "../../ports/index.js";
-import { seqOf } from "../core/index.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { RegionInfo, RegionLog, RegionResults, Vector } from "../../ports/index.ts";
+import { seqOf } from "../core/index.ts";
 
 /** Consecutive changes of one origin, which end with `upTo`. */
 type Segment = RegionResults["sizes"];

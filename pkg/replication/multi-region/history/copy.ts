@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import { type EntityText, KEY_RANGES, type KeyRange, type MergePage } from "../../ports/index.js";
-import type { RegionAccess } from "../region-access.js";
+import type { RegionId } from "../../../base/index.ts";
+import { type EntityText, KEY_RANGES, type KeyRange, type MergePage } from "../../ports/index.ts";
+import type { RegionAccess } from "../region-access.ts";
 
 export type StateReader = Pick<RegionAccess, "local" | "remote">;
 

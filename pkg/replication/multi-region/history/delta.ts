@@ -5,8 +5,8 @@
  * differs is fetched whole.
  */
 
-import type { RegionId } from "../../../base/index.js";
-import { compareUtf8 } from "../../../base/utf8-order.js";
+import type { RegionId } from "../../../base/index.ts";
+import { compareUtf8 } from "../../../base/utf8-order.ts";
 import {
   type EntityText,
   KEY_RANGES,
@@ -14,10 +14,10 @@ import {
   type MergePage,
   type RegionResults,
   type VectorPairs,
-} from "../../ports/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { DeltaQuery } from "../wire/history-wire.js";
-import { closedPages, differingRange, type StateReader } from "./copy.js";
+} from "../../ports/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { DeltaQuery } from "../wire/history-wire.ts";
+import { closedPages, differingRange, type StateReader } from "./copy.ts";
 
 type HashedEntity = RegionResults["hashes"]["entities"][number];
 /** A local entity without its text, so that many pages fit in memory. */

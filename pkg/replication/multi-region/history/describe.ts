@@ -1,11 +1,11 @@
-import type { RegionId } from "../../../base/index.js";
-import { problem } from "../../catalogue.js";
-import { ReplicationError } from "../../errors.js";
-import type { RegionHealth } from "../../health-types.js";
-import type { RegionInfo } from "../../ports/index.js";
-import { byCommand, type Diagnosis, type HealthProblem } from "../../problem.js";
-import type { Contact } from "./gate.js";
-import { conditionOf, forkedFrom } from "./report.js";
+import type { RegionId } from "../../../base/index.ts";
+import { problem } from "../../catalogue.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { RegionHealth } from "../../health-types.ts";
+import type { RegionInfo } from "../../ports/index.ts";
+import { byCommand, type Diagnosis, type HealthProblem } from "../../problem.ts";
+import type { Contact } from "./gate.ts";
+import { conditionOf, forkedFrom } from "./report.ts";
 
 export interface HistoryProblem extends Diagnosis {
   readonly history: NonNullable<RegionHealth["history"]>;

@@ -1,9 +1,9 @@
 import { expect, test } from "vitest";
-import { EU, runOf, US, vector } from "../../../../test/support/cores/multi-region.js";
-import type { RegionInfo } from "../../ports/index.js";
-import type { ChangesMessage, ChangesResponse } from "../core/index.js";
-import { RegionGate } from "./gate.js";
-import { reportOf } from "./report.js";
+import { EU, runOf, US, vector } from "../../../../test/support/cores/multi-region.ts";
+import type { RegionInfo } from "../../ports/index.ts";
+import type { ChangesMessage, ChangesResponse } from "../core/index.ts";
+import { RegionGate } from "./gate.ts";
+import { reportOf } from "./report.ts";
 
 /** A region that has `last` changes of us, those from 3 on written under `nonce`. */
 function infoOf(last: number, nonce: string): RegionInfo {

@@ -1,8 +1,8 @@
-import type { RegionId } from "../../../base/index.js";
-import { NO_NONCE, type RegionInfo, streamOf, type Vector } from "../../ports/index.js";
-import { type ChangesMessage, type ChangesResponse, includes, seqOf } from "../core/index.js";
-import type { RegionReply } from "../links.js";
-import { conflictOf, forkedVerdict, judge, type Side, type Verdict } from "./judge.js";
+import type { RegionId } from "../../../base/index.ts";
+import { NO_NONCE, type RegionInfo, streamOf, type Vector } from "../../ports/index.ts";
+import { type ChangesMessage, type ChangesResponse, includes, seqOf } from "../core/index.ts";
+import type { RegionReply } from "../links.ts";
+import { conflictOf, forkedVerdict, judge, type Side, type Verdict } from "./judge.ts";
 import {
   conditionOf,
   type HistoryReport,
@@ -10,8 +10,8 @@ import {
   peersOf,
   reportOf,
   withoutOldTimelines,
-} from "./report.js";
-import { REGION_HISTORY_RULES as RULES } from "./rules.js";
+} from "./report.ts";
+import { REGION_HISTORY_RULES as RULES } from "./rules.ts";
 
 export interface RegionGateDeps {
   readonly session: string;

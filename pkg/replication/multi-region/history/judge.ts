@@ -1,9 +1,9 @@
-import type { RegionId } from "../../../base/index.js";
-import { type History, isDivergent, type Relation } from "../../history/index.js";
-import { NO_NONCE, streamOf } from "../../ports/index.js";
-import { includes, seqOf } from "../core/index.js";
-import type { HistoryReport } from "./report.js";
-import { REGION_HISTORY_RULES as RULES } from "./rules.js";
+import type { RegionId } from "../../../base/index.ts";
+import { type History, isDivergent, type Relation } from "../../history/index.ts";
+import { NO_NONCE, streamOf } from "../../ports/index.ts";
+import { includes, seqOf } from "../core/index.ts";
+import type { HistoryReport } from "./report.ts";
+import { REGION_HISTORY_RULES as RULES } from "./rules.ts";
 
 export interface Side {
   readonly region: RegionId;

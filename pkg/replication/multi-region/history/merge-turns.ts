@@ -6,7 +6,7 @@
  * claims again only after the other has finished, so that the two cannot block each other in step.
  */
 
-import type { RegionId } from "../../../base/index.js";
+import type { RegionId } from "../../../base/index.ts";
 
 export type MergeTurn = "idle" | "claiming" | "merging";
 

@@ -1,16 +1,16 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import type { CopiedState, RegionInfo } from "../../ports/index.js";
-import { seqOf } from "../core/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import { UnreachableError } from "../links.js";
-import type { RegionEvent } from "../notes.js";
-import type { RegionAccess } from "../region-access.js";
-import type { StateReader } from "./copy.js";
-import { deltaPages } from "./delta.js";
-import type { Contact, RegionGate } from "./gate.js";
-import { type MergeTurn, nextTurn, type PeerTurn } from "./merge-turns.js";
-import { conditionOf, isIsolated, peersOf } from "./report.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import type { CopiedState, RegionInfo } from "../../ports/index.ts";
+import { seqOf } from "../core/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import { UnreachableError } from "../links.ts";
+import type { RegionEvent } from "../notes.ts";
+import type { RegionAccess } from "../region-access.ts";
+import type { StateReader } from "./copy.ts";
+import { deltaPages } from "./delta.ts";
+import type { Contact, RegionGate } from "./gate.ts";
+import { type MergeTurn, nextTurn, type PeerTurn } from "./merge-turns.ts";
+import { conditionOf, isIsolated, peersOf } from "./report.ts";
 
 export interface StateMergeDeps {
   readonly access: RegionAccess;

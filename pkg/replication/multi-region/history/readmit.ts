@@ -1,10 +1,10 @@
-import type { RegionId } from "../../../base/index.js";
-import { messageOf } from "../../../base/message-of.js";
-import { ReplicationError } from "../../errors.js";
-import type { RegionInfo, Vector } from "../../ports/index.js";
-import { GivenUpError, type RegionLinks } from "../links.js";
-import type { RegionAccess } from "../region-access.js";
-import { peersOf } from "./report.js";
+import type { RegionId } from "../../../base/index.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { RegionInfo, Vector } from "../../ports/index.ts";
+import { GivenUpError, type RegionLinks } from "../links.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { peersOf } from "./report.ts";
 
 /** MR-15: reverses `give-up` here, in the readmitted region, and in all others that respond. */
 export class Readmission {

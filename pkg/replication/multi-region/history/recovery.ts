@@ -1,23 +1,23 @@
-import type { RegionId } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
+import type { RegionId } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
 import {
   FORK_MARK,
   type RegionInfo,
   type RegionRecovery,
   streamOf,
   type Vector,
-} from "../../ports/index.js";
-import { byCommand, type Diagnosis, type Remedy } from "../../problem.js";
-import { includes, seqOf } from "../core/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionEvent } from "../notes.js";
-import { RefusedError } from "../refusals.js";
-import type { RegionAccess } from "../region-access.js";
-import { copyContent } from "./copy.js";
-import type { Contact, RegionGate } from "./gate.js";
-import { conflictOf, isMergeableFork } from "./judge.js";
-import { conditionOf, forkedFrom, peersOf, reportOf } from "./report.js";
-import { REGION_HISTORY_RULES as RULES } from "./rules.js";
+} from "../../ports/index.ts";
+import { byCommand, type Diagnosis, type Remedy } from "../../problem.ts";
+import { includes, seqOf } from "../core/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { RegionEvent } from "../notes.ts";
+import { RefusedError } from "../refusals.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { copyContent } from "./copy.ts";
+import type { Contact, RegionGate } from "./gate.ts";
+import { conflictOf, isMergeableFork } from "./judge.ts";
+import { conditionOf, forkedFrom, peersOf, reportOf } from "./report.ts";
+import { REGION_HISTORY_RULES as RULES } from "./rules.ts";
 
 export interface RecoveryDeps {
   readonly access: RegionAccess;

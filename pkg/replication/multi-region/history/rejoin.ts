@@ -1,14 +1,14 @@
-import type { RegionId } from "../../../base/index.js";
-import { ReplicationError } from "../../errors.js";
-import { NO_NONCE, streamOf } from "../../ports/index.js";
-import type { RegionRejoinResult } from "../../region-results.js";
-import type { SetAside } from "../../set-aside/index.js";
-import { seqOf } from "../core/index.js";
-import type { RegionAccess } from "../region-access.js";
-import { problemWith } from "./describe.js";
-import type { Contact } from "./gate.js";
-import { relationOf, type Side } from "./judge.js";
-import { forkedFrom, reportOf } from "./report.js";
+import type { RegionId } from "../../../base/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import { NO_NONCE, streamOf } from "../../ports/index.ts";
+import type { RegionRejoinResult } from "../../region-results.ts";
+import type { SetAside } from "../../set-aside/index.ts";
+import { seqOf } from "../core/index.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { problemWith } from "./describe.ts";
+import type { Contact } from "./gate.ts";
+import { relationOf, type Side } from "./judge.ts";
+import { forkedFrom, reportOf } from "./report.ts";
 
 /**
  * MR-65: reports which changes only this region has and which only the source has. With `confirm`,

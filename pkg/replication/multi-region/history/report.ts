@@ -1,5 +1,5 @@
-import type { RegionId } from "../../../base/index.js";
-import type { RegionInfo, StreamIdentity, Vector } from "../../ports/index.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { RegionInfo, StreamIdentity, Vector } from "../../ports/index.ts";
 
 export const REGION_CONDITIONS = ["open", "behind", "copying", "forked"] as const;
 export type RegionCondition = (typeof REGION_CONDITIONS)[number];

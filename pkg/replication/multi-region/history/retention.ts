@@ -1,13 +1,13 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import { heldBytesMax } from "../../mode/log-retention.js";
-import type { RegionInfo, RegionLog, Vector } from "../../ports/index.js";
-import { seqOf } from "../core/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionEvent } from "../notes.js";
-import type { Propose } from "../region-proposals.js";
-import { BacklogSizes } from "./backlog-sizes.js";
-import { type HistoryReport, peersOf } from "./report.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import { heldBytesMax } from "../../mode/log-retention.ts";
+import type { RegionInfo, RegionLog, Vector } from "../../ports/index.ts";
+import { seqOf } from "../core/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { RegionEvent } from "../notes.ts";
+import type { Propose } from "../region-proposals.ts";
+import { BacklogSizes } from "./backlog-sizes.ts";
+import { type HistoryReport, peersOf } from "./report.ts";
 
 /** One entry deletes about this much at most, so that it does not stall writes. */
 const TRIM_BYTES_MAX = 256 * 1024 * 1024;

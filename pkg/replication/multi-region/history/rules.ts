@@ -1,6 +1,6 @@
-import { compareHistories, type History, type Relation } from "../../history/index.js";
-import type { StreamIdentity, Vector } from "../../ports/index.js";
-import { includes } from "../core/index.js";
+import { compareHistories, type History, type Relation } from "../../history/index.ts";
+import type { StreamIdentity, Vector } from "../../ports/index.ts";
+import { includes } from "../core/index.ts";
 
 /** The decisions on the identity of change streams. Mutation tests replace them one at a time. */
 export interface RegionHistoryRules {

@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import type { Contact } from "./gate.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import type { Contact } from "./gate.ts";
 
 /** A refused leader retries more often than this for as long as it runs. */
 const SILENCE_MS = 5_000;

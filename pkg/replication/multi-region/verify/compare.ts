@@ -1,6 +1,6 @@
-import type { EntityDetail, EntitySummary, Vector } from "../../ports/index.js";
-import type { RegionDifference } from "../../region-results.js";
-import { seqOf } from "../core/index.js";
+import type { EntityDetail, EntitySummary, Vector } from "../../ports/index.ts";
+import type { RegionDifference } from "../../region-results.ts";
+import { seqOf } from "../core/index.ts";
 
 /** One region's copy of an entity, and the region's version vector when it was read. */
 export interface Copy<Entity extends EntitySummary = EntityDetail> {

@@ -1,10 +1,10 @@
-import type { RegionId } from "../../../base/index.js";
-import type { EntityDetail, RegionResults } from "../../ports/index.js";
-import type { RegionDifference } from "../../region-results.js";
-import { includes } from "../core/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionAccess } from "../region-access.js";
-import { classify, compareCopies } from "./compare.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { EntityDetail, RegionResults } from "../../ports/index.ts";
+import type { RegionDifference } from "../../region-results.ts";
+import { includes } from "../core/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { classify, compareCopies } from "./compare.ts";
 
 export interface Finding extends RegionDifference {
   /**

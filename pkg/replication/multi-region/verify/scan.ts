@@ -1,8 +1,8 @@
-import { compareUtf8, type RegionId } from "../../../base/index.js";
-import { type EntitySummary, KEY_RANGES, type KeyRange } from "../../ports/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionAccess } from "../region-access.js";
-import { compareCopies } from "./compare.js";
+import { compareUtf8, type RegionId } from "../../../base/index.ts";
+import { type EntitySummary, KEY_RANGES, type KeyRange } from "../../ports/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { compareCopies } from "./compare.ts";
 
 export interface ScanResult {
   /** The keys whose copies seemed to differ. */

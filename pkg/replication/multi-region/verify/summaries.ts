@@ -1,6 +1,6 @@
-import type { Clock } from "../../../runtime/index.js";
-import { type RegionQuery, type RegionResults, summaryPage } from "../../ports/index.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
+import type { Clock } from "../../../runtime/index.ts";
+import { type RegionQuery, type RegionResults, summaryPage } from "../../ports/index.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
 
 type Query = Extract<RegionQuery, { readonly kind: "summaries" }>;
 type Page = RegionResults["summaries"];

@@ -1,22 +1,22 @@
-import type { LogIndex, RegionId } from "../../../base/index.js";
-import type { Clock } from "../../../runtime/index.js";
-import type { RegionMetrics } from "../../health/region-metrics.js";
-import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.js";
-import { diagnosisText } from "../../problem.js";
+import type { LogIndex, RegionId } from "../../../base/index.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import type { RegionMetrics } from "../../health/region-metrics.ts";
+import type { EntityText, KeyRange, RegionInfo } from "../../ports/index.ts";
+import { diagnosisText } from "../../problem.ts";
 import type {
   RegionComparison,
   RegionDifference,
   RegionRepairResult,
   RegionsVerification,
-} from "../../region-results.js";
-import type { SetAside } from "../../set-aside/index.js";
-import type { HistoryProblem } from "../history/describe.js";
-import { peersOf } from "../history/report.js";
-import { REGION_STREAM_LIMITS } from "../limits.js";
-import type { RegionEvent } from "../notes.js";
-import type { RegionAccess } from "../region-access.js";
-import { examine, type Finding } from "./examine.js";
-import { type ScanResult, scan } from "./scan.js";
+} from "../../region-results.ts";
+import type { SetAside } from "../../set-aside/index.ts";
+import type { HistoryProblem } from "../history/describe.ts";
+import { peersOf } from "../history/report.ts";
+import { REGION_STREAM_LIMITS } from "../limits.ts";
+import type { RegionEvent } from "../notes.ts";
+import type { RegionAccess } from "../region-access.ts";
+import { examine, type Finding } from "./examine.ts";
+import { type ScanResult, scan } from "./scan.ts";
 
 export interface RegionVerifierDeps {
   readonly access: RegionAccess;

@@ -1,4 +1,4 @@
-import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.js";
+import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.ts";
 import {
   isVectorPairs,
   type KeyRange,
@@ -7,10 +7,10 @@ import {
   toStreams,
   type Vector,
   type VectorPairs,
-} from "../../ports/index.js";
-import type { PayloadFields } from "../../wire/index.js";
-import { type HistoryReport, REGION_CONDITIONS } from "../history/report.js";
-import { REGION_WIRE_LIMITS } from "./limits.js";
+} from "../../ports/index.ts";
+import type { PayloadFields } from "../../wire/index.ts";
+import { type HistoryReport, REGION_CONDITIONS } from "../history/report.ts";
+import { REGION_WIRE_LIMITS } from "./limits.ts";
 
 /** Reads those pinned entities that have a write outside `have`, or one of the `keys`. */
 export interface DeltaQuery {

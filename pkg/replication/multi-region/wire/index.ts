@@ -1,5 +1,5 @@
-export type { PeerQuery } from "./history-wire.js";
-export { REGION_WIRE_LIMITS } from "./limits.js";
+export type { PeerQuery } from "./history-wire.ts";
+export { REGION_WIRE_LIMITS } from "./limits.ts";
 export {
   type MessageMetadata,
   type RegionAgreement,
@@ -11,4 +11,4 @@ export {
   readResponseFrame,
   toChangesFrame,
   toResponseFrame,
-} from "./region-wire.js";
+} from "./region-wire.ts";

@@ -1,8 +1,8 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseRegionId, type RegionId } from "../../../base/index.js";
-import { MessageType, type PeerPayload } from "../../ports/index.js";
-import type { ChangesResponse } from "../core/index.js";
+import { parseRegionId, type RegionId } from "../../../base/index.ts";
+import { MessageType, type PeerPayload } from "../../ports/index.ts";
+import type { ChangesResponse } from "../core/index.ts";
 import {
   REGION_WIRE_LIMITS,
   readChangesFrame,
@@ -10,7 +10,7 @@ import {
   readResponseFrame,
   toChangesFrame,
   toResponseFrame,
-} from "./index.js";
+} from "./index.ts";
 
 const regions = fc.constantFrom("eu", "us", "ap-2").map((name) => parseRegionId(name) as RegionId);
 const counts = fc.oneof(fc.nat(5), fc.maxSafeNat());

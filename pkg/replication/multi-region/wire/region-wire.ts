@@ -1,4 +1,4 @@
-import { isSafeCount, parseRegionId, type RegionId, unreachable } from "../../../base/index.js";
+import { isSafeCount, parseRegionId, type RegionId, unreachable } from "../../../base/index.ts";
 import {
   type FormatInfo,
   MessageType,
@@ -6,18 +6,18 @@ import {
   type PeerPayload,
   type Promotion,
   toFormat,
-} from "../../ports/index.js";
-import { PayloadFields } from "../../wire/index.js";
-import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "../core/index.js";
-import type { HistoryReport } from "../history/report.js";
+} from "../../ports/index.ts";
+import { PayloadFields } from "../../wire/index.ts";
+import type { ChangesMessage, ChangesResponse, ChangesRun, Vector } from "../core/index.ts";
+import type { HistoryReport } from "../history/report.ts";
 import {
   historyPayload,
   type PeerQuery,
   readHistory,
   readQuery,
   readRegion,
-} from "./history-wire.js";
-import { REGION_WIRE_LIMITS } from "./limits.js";
+} from "./history-wire.ts";
+import { REGION_WIRE_LIMITS } from "./limits.ts";
 
 const { regionsMax, changesMax, addressLengthMax } = REGION_WIRE_LIMITS;
 

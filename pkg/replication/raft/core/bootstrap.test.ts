@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.js";
-import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.js";
-import type { Entry } from "../../ports/index.js";
-import type { RaftInput } from "./effects.js";
-import { decodeMembership } from "./membership.js";
-import { DEFAULT_RAFT_LIMITS, type RaftOptions } from "./options.js";
-import type { RaftState } from "./state.js";
-import { createRaftCore } from "./step.js";
+import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.ts";
+import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.ts";
+import type { Entry } from "../../ports/index.ts";
+import type { RaftInput } from "./effects.ts";
+import { decodeMembership } from "./membership.ts";
+import { DEFAULT_RAFT_LIMITS, type RaftOptions } from "./options.ts";
+import type { RaftState } from "./state.ts";
+import { createRaftCore } from "./step.ts";
 
 const id = (name: string) => name as NodeId;
 const at = (index: number, term: number): Position => ({

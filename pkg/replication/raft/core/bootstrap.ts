@@ -1,11 +1,11 @@
-import type { LogIndex, Term } from "../../../base/index.js";
-import { truncateLog } from "../../core/log.js";
-import { note } from "../../core/turn.js";
-import type { Entry } from "../../ports/index.js";
-import { bootstrapMembership, encodeMembership, type Membership } from "./membership.js";
-import { restartElectionTimer } from "./roles.js";
-import type { RaftState } from "./state.js";
-import { appendAll, appendMembership, isBootstrapLog, type Turn } from "./turn.js";
+import type { LogIndex, Term } from "../../../base/index.ts";
+import { truncateLog } from "../../core/log.ts";
+import { note } from "../../core/turn.ts";
+import type { Entry } from "../../ports/index.ts";
+import { bootstrapMembership, encodeMembership, type Membership } from "./membership.ts";
+import { restartElectionTimer } from "./roles.ts";
+import type { RaftState } from "./state.ts";
+import { appendAll, appendMembership, isBootstrapLog, type Turn } from "./turn.ts";
 
 const FIRST_INDEX = 1 as LogIndex;
 const FIRST_TERM = 1 as Term;

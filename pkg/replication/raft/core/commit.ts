@@ -1,10 +1,10 @@
-import type { LogIndex } from "../../../base/index.js";
-import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.js";
-import type { PendingBatch } from "../../core/state.js";
-import { termAt } from "../../progress/index.js";
-import type { RaftInput } from "./effects.js";
-import { reachedByQuorum } from "./leader-quorum.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { applyUpTo, markApplied, releaseReads, retryApply } from "../../core/applying.ts";
+import type { PendingBatch } from "../../core/state.ts";
+import { termAt } from "../../progress/index.ts";
+import type { RaftInput } from "./effects.ts";
+import { reachedByQuorum } from "./leader-quorum.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

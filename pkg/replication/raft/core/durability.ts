@@ -1,17 +1,17 @@
-import type { LogIndex } from "../../../base/index.js";
-import { FULL } from "../../core/disk-conditions.js";
-import { markPersisted, recoverLog, refuseTail } from "../../core/log.js";
-import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.js";
-import { onTruncated } from "../../progress/index.js";
-import { bootstrapAtStart } from "./bootstrap.js";
-import { advanceCommit, applyCommitted } from "./commit.js";
-import type { RaftInput } from "./effects.js";
-import { countOwnVote } from "./election.js";
-import { followCommit, sendPendingAck } from "./follower.js";
-import { recordPromise } from "./lease.js";
-import { syncPeers } from "./peers.js";
-import { becomeFollower, restartElectionTimer } from "./roles.js";
-import { isBootstrapLog, type Turn } from "./turn.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { FULL } from "../../core/disk-conditions.ts";
+import { markPersisted, recoverLog, refuseTail } from "../../core/log.ts";
+import { leadershipOf, note, refuse, releaseHeld, setPeer } from "../../core/turn.ts";
+import { onTruncated } from "../../progress/index.ts";
+import { bootstrapAtStart } from "./bootstrap.ts";
+import { advanceCommit, applyCommitted } from "./commit.ts";
+import type { RaftInput } from "./effects.ts";
+import { countOwnVote } from "./election.ts";
+import { followCommit, sendPendingAck } from "./follower.ts";
+import { recordPromise } from "./lease.ts";
+import { syncPeers } from "./peers.ts";
+import { becomeFollower, restartElectionTimer } from "./roles.ts";
+import { isBootstrapLog, type Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { DEFAULT_TICKS, name, TestCluster } from "../../../../test/support/cores/raft.js";
-import type { Heartbeat } from "../messages.js";
+import { DEFAULT_TICKS, name, TestCluster } from "../../../../test/support/cores/raft.ts";
+import type { Heartbeat } from "../messages.ts";
 
 const FOLLOWERS = ["n2", "n3"];
 

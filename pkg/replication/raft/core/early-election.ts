@@ -1,5 +1,5 @@
-import type { NodeId } from "../../../base/index.js";
-import type { Turn } from "./turn.js";
+import type { NodeId } from "../../../base/index.ts";
+import type { Turn } from "./turn.ts";
 
 /** A leader that refuses connections but still sends heartbeats is alive. */
 const SILENT_HEARTBEATS_MIN = 3;

@@ -1,10 +1,10 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import type { Effect, Input, Step } from "../../core/effects.js";
-import type { EntriesSent, SendEntries } from "../../core/sending.js";
-import type { HardState } from "../../ports/index.js";
-import type { TermRun } from "../../progress/index.js";
-import type { RaftMessage } from "../messages.js";
-import type { ConfigEntry, Membership, Placement } from "./membership.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import type { Effect, Input, Step } from "../../core/effects.ts";
+import type { EntriesSent, SendEntries } from "../../core/sending.ts";
+import type { HardState } from "../../ports/index.ts";
+import type { TermRun } from "../../progress/index.ts";
+import type { RaftMessage } from "../messages.ts";
+import type { ConfigEntry, Membership, Placement } from "./membership.ts";
 
 /** A membership change requested by an operator. Changes go through the log one at a time. */
 export type MemberChange =

@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { at, ELECTION, inTerm, name, TestCluster } from "../../../../test/support/cores/raft.js";
-import { type SeededRandom, seededRandom } from "../../../../test/support/index.js";
-import type { RaftMessage } from "../messages.js";
+import { at, ELECTION, inTerm, name, TestCluster } from "../../../../test/support/cores/raft.ts";
+import { type SeededRandom, seededRandom } from "../../../../test/support/index.ts";
+import type { RaftMessage } from "../messages.ts";
 
 function threeNodes(terms: Record<string, readonly number[]> = {}): TestCluster {
   const cluster = new TestCluster(["n1", "n2", "n3"]);

@@ -1,21 +1,21 @@
-import type { NodeId, Position, Term } from "../../../base/index.js";
-import { note, send } from "../../core/turn.js";
-import { lastPosition } from "../../progress/index.js";
-import { countVotes } from "../../quorum/index.js";
-import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../messages.js";
-import { holdsNoData } from "./bootstrap.js";
-import { stickinessTicks } from "./early-election.js";
-import { becomeLeader } from "./leadership.js";
-import { delayTasks, keepsInheritedPromise, taskDelayMs } from "./lease.js";
-import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.js";
+import type { NodeId, Position, Term } from "../../../base/index.ts";
+import { note, send } from "../../core/turn.ts";
+import { lastPosition } from "../../progress/index.ts";
+import { countVotes } from "../../quorum/index.ts";
+import type { TimeoutNow, VoteRefusal, VoteRequest, VoteResponse } from "../messages.ts";
+import { holdsNoData } from "./bootstrap.ts";
+import { stickinessTicks } from "./early-election.ts";
+import { becomeLeader } from "./leadership.ts";
+import { delayTasks, keepsInheritedPromise, taskDelayMs } from "./lease.ts";
+import { findVoter, includes, isVoter, type Member, memberIds } from "./membership.ts";
 import {
   becomeFollower,
   detach,
   ELECTION_BACKOFF_MAX,
   failForwardedReads,
   restartElectionTimer,
-} from "./roles.js";
-import type { RaftState } from "./state.js";
+} from "./roles.ts";
+import type { RaftState } from "./state.ts";
 import {
   committedConfig,
   configIndexOf,
@@ -24,7 +24,7 @@ import {
   setTerm,
   setVote,
   type Turn,
-} from "./turn.js";
+} from "./turn.ts";
 
 /**
  * RA-3, RA-18, RA-22: whether this node may start an election. It must be a voter, and must not be

@@ -1,17 +1,17 @@
-import type { LogIndex, NodeId } from "../../../base/index.js";
-import { diskPressureReason } from "../../core/disk-conditions.js";
-import { truncateLog } from "../../core/log.js";
-import { note, send } from "../../core/turn.js";
-import type { Entry } from "../../ports/index.js";
-import { firstOfTerm, termAt } from "../../progress/index.js";
-import type { Append, Heartbeat, HeartbeatResponse } from "../messages.js";
-import { replacesBootstrap, unverifiedBootstrap } from "./bootstrap.js";
-import { setCommit } from "./commit.js";
-import { givePromise } from "./lease.js";
-import { decodeMembership } from "./membership.js";
-import { areValidEntries } from "./replication.js";
-import { recordLeaderContact } from "./roles.js";
-import { appendAll, type Turn } from "./turn.js";
+import type { LogIndex, NodeId } from "../../../base/index.ts";
+import { diskPressureReason } from "../../core/disk-conditions.ts";
+import { truncateLog } from "../../core/log.ts";
+import { note, send } from "../../core/turn.ts";
+import type { Entry } from "../../ports/index.ts";
+import { firstOfTerm, termAt } from "../../progress/index.ts";
+import type { Append, Heartbeat, HeartbeatResponse } from "../messages.ts";
+import { replacesBootstrap, unverifiedBootstrap } from "./bootstrap.ts";
+import { setCommit } from "./commit.ts";
+import { givePromise } from "./lease.ts";
+import { decodeMembership } from "./membership.ts";
+import { areValidEntries } from "./replication.ts";
+import { recordLeaderContact } from "./roles.ts";
+import { appendAll, type Turn } from "./turn.ts";
 
 /**
  * RA-6, RA-7: handles AppendEntries on a follower. The entries must pass the log consistency check.

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.js";
-import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.js";
-import type { RaftMessage } from "../messages.js";
-import { toPeerMessage, toRaftMessage } from "../wire/index.js";
-import type { RaftInput } from "./effects.js";
-import { DEFAULT_RAFT_LIMITS } from "./options.js";
-import { createRaftCore } from "./step.js";
+import { DEFAULT_TICKS } from "../../../../test/support/cores/raft.ts";
+import { type NodeId, type Position, toLogIndex, toTerm } from "../../../base/index.ts";
+import type { RaftMessage } from "../messages.ts";
+import { toPeerMessage, toRaftMessage } from "../wire/index.ts";
+import type { RaftInput } from "./effects.ts";
+import { DEFAULT_RAFT_LIMITS } from "./options.ts";
+import { createRaftCore } from "./step.ts";
 
 const id = (name: string) => name as NodeId;
 const at = (index: number, term: number): Position => ({

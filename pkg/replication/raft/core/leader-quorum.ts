@@ -1,8 +1,8 @@
-import { leadershipOf } from "../../core/turn.js";
-import { quorumReached } from "../../quorum/index.js";
-import { isVoter } from "./membership.js";
-import type { Peer, RaftState } from "./state.js";
-import { configIndexOf, membershipOf, type Turn } from "./turn.js";
+import { leadershipOf } from "../../core/turn.ts";
+import { quorumReached } from "../../quorum/index.ts";
+import { isVoter } from "./membership.ts";
+import type { Peer, RaftState } from "./state.ts";
+import { configIndexOf, membershipOf, type Turn } from "./turn.ts";
 
 /**
  * RA-17, RA-18: returns the highest value, such as a match index, that a quorum of the current

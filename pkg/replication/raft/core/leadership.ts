@@ -1,15 +1,15 @@
-import { type LogIndex, NO_POSITION, type NodeId, type Position } from "../../../base/index.js";
-import { appendOwn } from "../../core/log.js";
-import { inSeconds, leadershipOf, note, send, setLead, setPeer } from "../../core/turn.js";
-import { onAcknowledged, onHeartbeatAcknowledged, termAt } from "../../progress/index.js";
-import type { HeartbeatResponse } from "../messages.js";
-import { advanceCommit } from "./commit.js";
-import { delayTasks, grantAfter, requestedPromiseMs } from "./lease.js";
-import type { Membership } from "./membership.js";
-import { recordPeerContact, syncPeers } from "./peers.js";
-import { replicateTo } from "./replication.js";
-import { becomeFollower } from "./roles.js";
-import { appendMembership, isBootstrapLog, membershipOf, type Turn } from "./turn.js";
+import { type LogIndex, NO_POSITION, type NodeId, type Position } from "../../../base/index.ts";
+import { appendOwn } from "../../core/log.ts";
+import { inSeconds, leadershipOf, note, send, setLead, setPeer } from "../../core/turn.ts";
+import { onAcknowledged, onHeartbeatAcknowledged, termAt } from "../../progress/index.ts";
+import type { HeartbeatResponse } from "../messages.ts";
+import { advanceCommit } from "./commit.ts";
+import { delayTasks, grantAfter, requestedPromiseMs } from "./lease.ts";
+import type { Membership } from "./membership.ts";
+import { recordPeerContact, syncPeers } from "./peers.ts";
+import { replicateTo } from "./replication.ts";
+import { becomeFollower } from "./roles.ts";
+import { appendMembership, isBootstrapLog, membershipOf, type Turn } from "./turn.ts";
 
 /** RA-24: in-flight entries count as lost after this many heartbeats without progress. */
 const LOSS_ROUNDS = 3;

@@ -5,13 +5,13 @@
  * election cannot make them stale. Leader tasks end with its second time, so a brief pause does not
  * restart them, and a successor that is elected sooner delays its own tasks until then.
  */
-import type { NodeId } from "../../../base/index.js";
-import { setLead } from "../../core/turn.js";
-import type { Heartbeat, HeartbeatResponse, VoteResponse } from "../messages.js";
-import { reachedByQuorum } from "./leader-quorum.js";
-import { memberIds } from "./membership.js";
-import type { Grant, Peer } from "./state.js";
-import { isBootstrapLog, membershipOf, type Turn } from "./turn.js";
+import type { NodeId } from "../../../base/index.ts";
+import { setLead } from "../../core/turn.ts";
+import type { Heartbeat, HeartbeatResponse, VoteResponse } from "../messages.ts";
+import { reachedByQuorum } from "./leader-quorum.ts";
+import { memberIds } from "./membership.ts";
+import type { Grant, Peer } from "./state.ts";
+import { isBootstrapLog, membershipOf, type Turn } from "./turn.ts";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 /** Two nodes each count whole ticks, and lose up to one. */

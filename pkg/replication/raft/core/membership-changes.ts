@@ -1,11 +1,11 @@
-import type { NodeId } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import { hasQuorum } from "../../quorum/index.js";
-import { advanceCommit } from "./commit.js";
-import type { MemberChange, RaftInput, RegionChange } from "./effects.js";
-import { isActive, isLeaderGone } from "./leader-quorum.js";
-import { replicateAll } from "./leadership.js";
+import type { NodeId } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.ts";
+import { hasQuorum } from "../../quorum/index.ts";
+import { advanceCommit } from "./commit.ts";
+import type { MemberChange, RaftInput, RegionChange } from "./effects.ts";
+import { isActive, isLeaderGone } from "./leader-quorum.ts";
+import { replicateAll } from "./leadership.ts";
 import {
   allMembers,
   asMember,
@@ -19,10 +19,10 @@ import {
   type Membership,
   memberIds,
   type Placement,
-} from "./membership.js";
-import { syncPeers } from "./peers.js";
-import { type Planned, planRegionChange, type Refusal } from "./region-changes.js";
-import { appendMembership, configIndexOf, membershipOf, type Turn } from "./turn.js";
+} from "./membership.ts";
+import { syncPeers } from "./peers.ts";
+import { type Planned, planRegionChange, type Refusal } from "./region-changes.ts";
+import { appendMembership, configIndexOf, membershipOf, type Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

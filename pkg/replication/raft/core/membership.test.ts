@@ -1,12 +1,12 @@
 import { describe, expect, it } from "vitest";
-import { at, ELECTION, inTerm, name, TestCluster } from "../../../../test/support/cores/raft.js";
-import type { MemberChange } from "./effects.js";
+import { at, ELECTION, inTerm, name, TestCluster } from "../../../../test/support/cores/raft.ts";
+import type { MemberChange } from "./effects.ts";
 import {
   bootstrapMembership,
   decodeMembership,
   encodeMembership,
   type Membership,
-} from "./membership.js";
+} from "./membership.ts";
 
 const IDS = ["n1", "n2", "n3"];
 

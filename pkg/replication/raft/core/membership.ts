@@ -1,4 +1,4 @@
-import { type JsonValue, type LogIndex, type NodeId, parseNodeId } from "../../../base/index.js";
+import { type JsonValue, type LogIndex, type NodeId, parseNodeId } from "../../../base/index.ts";
 
 /** The settings that a member of a cluster with a primary region announces. Empty in mode `raft`. */
 export interface Placement {

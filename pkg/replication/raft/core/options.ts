@@ -1,5 +1,5 @@
-import { invariant, type NodeId } from "../../../base/index.js";
-import type { SendingLimits } from "../../core/sending.js";
+import { invariant, type NodeId } from "../../../base/index.ts";
+import type { SendingLimits } from "../../core/sending.ts";
 
 /** The core's timeouts, in ticks of the driver's timer. */
 export interface RaftTicks {

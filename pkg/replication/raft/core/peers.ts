@@ -1,9 +1,9 @@
-import type { LogIndex, NodeId } from "../../../base/index.js";
-import { leadershipOf, note, setLead, setPeer } from "../../core/turn.js";
-import { createProgress } from "../../progress/index.js";
-import { memberIds } from "./membership.js";
-import type { Grant, Peer } from "./state.js";
-import { membershipOf, type Turn } from "./turn.js";
+import type { LogIndex, NodeId } from "../../../base/index.ts";
+import { leadershipOf, note, setLead, setPeer } from "../../core/turn.ts";
+import { createProgress } from "../../progress/index.ts";
+import { memberIds } from "./membership.ts";
+import type { Grant, Peer } from "./state.ts";
+import { membershipOf, type Turn } from "./turn.ts";
 
 const NO_GRANT: Grant = {
   requestedAt: Number.NEGATIVE_INFINITY,

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { at, ELECTION, inTerm, TestCluster } from "../../../../test/support/cores/raft.js";
+import { at, ELECTION, inTerm, TestCluster } from "../../../../test/support/cores/raft.ts";
 
 function withLeader(): TestCluster {
   const cluster = new TestCluster(["n1", "n2", "n3"]);

@@ -1,13 +1,13 @@
-import type { LogIndex, NodeId } from "../../../base/index.js";
-import { leadershipOf, refuse, send, setLead } from "../../core/turn.js";
-import type { ReadIndex, ReadIndexResponse } from "../messages.js";
-import type { RaftInput } from "./effects.js";
-import { followCommit } from "./follower.js";
-import { reachedByQuorum } from "./leader-quorum.js";
-import { broadcastHeartbeat } from "./leadership.js";
-import { holdsLease } from "./lease.js";
-import type { ForwardedReads, Reader } from "./state.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex, NodeId } from "../../../base/index.ts";
+import { leadershipOf, refuse, send, setLead } from "../../core/turn.ts";
+import type { ReadIndex, ReadIndexResponse } from "../messages.ts";
+import type { RaftInput } from "./effects.ts";
+import { followCommit } from "./follower.ts";
+import { reachedByQuorum } from "./leader-quorum.ts";
+import { broadcastHeartbeat } from "./leadership.ts";
+import { holdsLease } from "./lease.ts";
+import type { ForwardedReads, Reader } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

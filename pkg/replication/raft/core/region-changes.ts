@@ -1,10 +1,10 @@
 /** Plans the membership changes that concern a whole region. */
 
-import { formatList } from "../../../base/index.js";
-import { leadershipOf } from "../../core/turn.js";
-import type { ErrorCode } from "../../errors.js";
-import type { RegionChange } from "./effects.js";
-import { isActive } from "./leader-quorum.js";
+import { formatList } from "../../../base/index.ts";
+import { leadershipOf } from "../../core/turn.ts";
+import type { ErrorCode } from "../../errors.ts";
+import type { RegionChange } from "./effects.ts";
+import { isActive } from "./leader-quorum.ts";
 import {
   allMembers,
   asMember,
@@ -13,8 +13,8 @@ import {
   type Member,
   type Membership,
   primaryRegionOf,
-} from "./membership.js";
-import { membershipOf, type Turn } from "./turn.js";
+} from "./membership.ts";
+import { membershipOf, type Turn } from "./turn.ts";
 
 export type Refusal = { readonly code: ErrorCode; readonly reason: string; readonly hint?: string };
 export type Planned = { readonly membership: Membership } | Refusal;

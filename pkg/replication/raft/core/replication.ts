@@ -1,7 +1,7 @@
-import { invariant, type LogIndex, type NodeId } from "../../../base/index.js";
-import { type EntriesSent, markSent, requestEntries } from "../../core/sending.js";
-import { leadershipOf, note, setPeer } from "../../core/turn.js";
-import type { Entry } from "../../ports/index.js";
+import { invariant, type LogIndex, type NodeId } from "../../../base/index.ts";
+import { type EntriesSent, markSent, requestEntries } from "../../core/sending.ts";
+import { leadershipOf, note, setPeer } from "../../core/turn.ts";
+import type { Entry } from "../../ports/index.ts";
 import {
   lastUpToTerm,
   maySend,
@@ -11,15 +11,15 @@ import {
   termAt,
   toProbe,
   toSnapshot,
-} from "../../progress/index.js";
-import type { AppendResponse } from "../messages.js";
-import { advanceCommit } from "./commit.js";
-import type { RaftInput } from "./effects.js";
-import { findVoter, includes } from "./membership.js";
-import { recordPeerContact } from "./peers.js";
-import { becomeFollower } from "./roles.js";
-import type { Peer, RaftState } from "./state.js";
-import type { Turn } from "./turn.js";
+} from "../../progress/index.ts";
+import type { AppendResponse } from "../messages.ts";
+import { advanceCommit } from "./commit.ts";
+import type { RaftInput } from "./effects.ts";
+import { findVoter, includes } from "./membership.ts";
+import { recordPeerContact } from "./peers.ts";
+import { becomeFollower } from "./roles.ts";
+import type { Peer, RaftState } from "./state.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 type Rejection = Extract<AppendResponse, { success: false }>;

@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import type { PendingBatch } from "../../core/state.js";
-import { note, refuse } from "../../core/turn.js";
-import { configIndexOf, isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.js";
+import type { LogIndex, NodeId, Term } from "../../../base/index.ts";
+import type { PendingBatch } from "../../core/state.ts";
+import { note, refuse } from "../../core/turn.ts";
+import { configIndexOf, isBootstrapLog, randomBelow, setTerm, type Turn } from "./turn.ts";
 
 /** Cap on the election backoff, in additional election timeouts. */
 export const ELECTION_BACKOFF_MAX = 2;

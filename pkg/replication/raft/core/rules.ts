@@ -1,6 +1,6 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import type { Electorate } from "../../quorum/index.js";
-import type { Member, Membership } from "./membership.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import type { Electorate } from "../../quorum/index.ts";
+import type { Member, Membership } from "./membership.ts";
 
 /**
  * The safety-critical decisions of Raft, one function each. This keeps them easy to review, and

@@ -5,8 +5,8 @@ import {
   name,
   TestCluster,
   type TestNode,
-} from "../../../../test/support/cores/raft.js";
-import { encodeMembership } from "./membership.js";
+} from "../../../../test/support/cores/raft.ts";
+import { encodeMembership } from "./membership.ts";
 
 const IDS = ["n1", "n2", "n3"];
 

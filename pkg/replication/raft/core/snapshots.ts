@@ -1,11 +1,11 @@
-import type { LogIndex } from "../../../base/index.js";
-import type { PendingBatch } from "../../core/state.js";
-import { note, refuse, send } from "../../core/turn.js";
-import { compacted, termAt } from "../../progress/index.js";
-import { applyCommitted, releaseReadyReads, setCommit } from "./commit.js";
-import type { RaftInput } from "./effects.js";
-import { becomeFollower } from "./roles.js";
-import type { Turn } from "./turn.js";
+import type { LogIndex } from "../../../base/index.ts";
+import type { PendingBatch } from "../../core/state.ts";
+import { note, refuse, send } from "../../core/turn.ts";
+import { compacted, termAt } from "../../progress/index.ts";
+import { applyCommitted, releaseReadyReads, setCommit } from "./commit.ts";
+import type { RaftInput } from "./effects.ts";
+import { becomeFollower } from "./roles.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

@@ -1,9 +1,9 @@
-import type { LogIndex, NodeId, Position, Term } from "../../../base/index.js";
-import { EMPTY_LOG_STATE, type LogState } from "../../core/state.js";
-import type { Candidate } from "../../core/takeover.js";
-import type { Progress } from "../../progress/index.js";
-import type { RaftMessage, VoteRefusal } from "../messages.js";
-import type { ConfigEntry } from "./membership.js";
+import type { LogIndex, NodeId, Position, Term } from "../../../base/index.ts";
+import { EMPTY_LOG_STATE, type LogState } from "../../core/state.ts";
+import type { Candidate } from "../../core/takeover.ts";
+import type { Progress } from "../../progress/index.ts";
+import type { RaftMessage, VoteRefusal } from "../messages.ts";
+import type { ConfigEntry } from "./membership.ts";
 
 export type Role = "follower" | "precandidate" | "candidate" | "leader";
 

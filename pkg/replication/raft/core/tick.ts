@@ -1,15 +1,15 @@
-import { formatList } from "../../../base/index.js";
-import { inSeconds, leadershipOf, setLead } from "../../core/turn.js";
-import { isEarlyElectionDue } from "./early-election.js";
-import { campaignEarly, onElectionTimeout } from "./election.js";
-import { hearsQuorum } from "./leader-quorum.js";
-import { broadcastHeartbeat } from "./leadership.js";
-import { chargeStall } from "./lease.js";
-import { reconcileMembership } from "./membership-changes.js";
-import { expireForwarded, repeatForwarded } from "./reads.js";
-import { becomeFollower, ELECTION_BACKOFF_MAX } from "./roles.js";
-import { expireTransfer, transferAtShutdown, transferIfDiskFull } from "./transfer.js";
-import type { Turn } from "./turn.js";
+import { formatList } from "../../../base/index.ts";
+import { inSeconds, leadershipOf, setLead } from "../../core/turn.ts";
+import { isEarlyElectionDue } from "./early-election.ts";
+import { campaignEarly, onElectionTimeout } from "./election.ts";
+import { hearsQuorum } from "./leader-quorum.ts";
+import { broadcastHeartbeat } from "./leadership.ts";
+import { chargeStall } from "./lease.ts";
+import { reconcileMembership } from "./membership-changes.ts";
+import { expireForwarded, repeatForwarded } from "./reads.ts";
+import { becomeFollower, ELECTION_BACKOFF_MAX } from "./roles.ts";
+import { expireTransfer, transferAtShutdown, transferIfDiskFull } from "./transfer.ts";
+import type { Turn } from "./turn.ts";
 
 export function onTick(turn: Turn): void {
   const { s } = turn;

@@ -1,13 +1,13 @@
-import type { NodeId } from "../../../base/index.js";
-import { diskPressureReason } from "../../core/disk-conditions.js";
-import { takeoverDelayMs } from "../../core/takeover.js";
-import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.js";
-import type { RaftInput } from "./effects.js";
-import { isActive, isLeaderGone } from "./leader-quorum.js";
-import { includes } from "./membership.js";
-import { becomeFollower } from "./roles.js";
-import type { Peer } from "./state.js";
-import { membershipOf, type Turn } from "./turn.js";
+import type { NodeId } from "../../../base/index.ts";
+import { diskPressureReason } from "../../core/disk-conditions.ts";
+import { takeoverDelayMs } from "../../core/takeover.ts";
+import { leadershipOf, note, refuse, send, setLead } from "../../core/turn.ts";
+import type { RaftInput } from "./effects.ts";
+import { isActive, isLeaderGone } from "./leader-quorum.ts";
+import { includes } from "./membership.ts";
+import { becomeFollower } from "./roles.ts";
+import type { Peer } from "./state.ts";
+import { membershipOf, type Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 

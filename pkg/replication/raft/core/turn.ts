@@ -1,13 +1,13 @@
-import { invariant, type LogIndex, type NodeId, type Term } from "../../../base/index.js";
-import { appendEntries } from "../../core/log.js";
-import type * as core from "../../core/turn.js";
-import type { Entry } from "../../ports/index.js";
-import type { RaftMessage } from "../messages.js";
-import type { RaftEffect, RaftNote } from "./effects.js";
-import { decodeMembership, encodeMembership, type Membership, NO_MEMBERS } from "./membership.js";
-import type { RaftOptions } from "./options.js";
-import type { Rules } from "./rules.js";
-import type { RaftState } from "./state.js";
+import { invariant, type LogIndex, type NodeId, type Term } from "../../../base/index.ts";
+import { appendEntries } from "../../core/log.ts";
+import type * as core from "../../core/turn.ts";
+import type { Entry } from "../../ports/index.ts";
+import type { RaftMessage } from "../messages.ts";
+import type { RaftEffect, RaftNote } from "./effects.ts";
+import { decodeMembership, encodeMembership, type Membership, NO_MEMBERS } from "./membership.ts";
+import type { RaftOptions } from "./options.ts";
+import type { Rules } from "./rules.ts";
+import type { RaftState } from "./state.ts";
 
 /**
  * The Raft types (state, messages, effects) that instantiate the generic protocol code shared with

@@ -1,11 +1,11 @@
-import type { LogIndex, NodeId, Term } from "../../../base/index.js";
-import { diskPressureReason } from "../../core/disk-conditions.js";
-import type { CoreView } from "../../core/effects.js";
-import { beginTurn } from "../../core/turn.js";
-import { hearsQuorum, quorumSilence } from "./leader-quorum.js";
-import { holdsLease, taskLeaseTicks } from "./lease.js";
-import { findVoter, isJoint, type Member, type Membership } from "./membership.js";
-import type { RaftState } from "./state.js";
+import type { LogIndex, NodeId, Term } from "../../../base/index.ts";
+import { diskPressureReason } from "../../core/disk-conditions.ts";
+import type { CoreView } from "../../core/effects.ts";
+import { beginTurn } from "../../core/turn.ts";
+import { hearsQuorum, quorumSilence } from "./leader-quorum.ts";
+import { holdsLease, taskLeaseTicks } from "./lease.ts";
+import { findVoter, isJoint, type Member, type Membership } from "./membership.ts";
+import type { RaftState } from "./state.ts";
 import {
   type CoreDeps,
   committedConfig,
@@ -13,7 +13,7 @@ import {
   isBootstrapLog,
   membershipOf,
   type Raft,
-} from "./turn.js";
+} from "./turn.ts";
 
 /** One other member as the leader sees it. */
 export interface PeerView {

@@ -1,13 +1,13 @@
-import { setDiskConditions } from "../../core/applying.js";
-import { afterDiskCheck, diskFullReason } from "../../core/disk-conditions.js";
-import { isAbort } from "../../core/effects.js";
-import { logWrites } from "../../core/log.js";
-import { leadershipOf, note, refuse, setLead } from "../../core/turn.js";
-import { advanceCommit } from "./commit.js";
-import type { RaftEffect, RaftInput } from "./effects.js";
-import { replicateAll } from "./leadership.js";
-import { transferAtShutdown } from "./transfer.js";
-import type { Turn } from "./turn.js";
+import { setDiskConditions } from "../../core/applying.ts";
+import { afterDiskCheck, diskFullReason } from "../../core/disk-conditions.ts";
+import { isAbort } from "../../core/effects.ts";
+import { logWrites } from "../../core/log.ts";
+import { leadershipOf, note, refuse, setLead } from "../../core/turn.ts";
+import { advanceCommit } from "./commit.ts";
+import type { RaftEffect, RaftInput } from "./effects.ts";
+import { replicateAll } from "./leadership.ts";
+import { transferAtShutdown } from "./transfer.ts";
+import type { Turn } from "./turn.ts";
 
 type Of<Kind extends RaftInput["kind"]> = Extract<RaftInput, { kind: Kind }>;
 type Refusal = Pick<Extract<RaftEffect, { kind: "refuse" }>, "code" | "reason">;

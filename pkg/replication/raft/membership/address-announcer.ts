@@ -1,7 +1,7 @@
-import type { JsonValue, NodeId } from "../../../base/index.js";
-import type { ReplicationError } from "../../errors.js";
-import type { AdminCommand } from "../../mode/mode.js";
-import type { Membership } from "../core/membership.js";
+import type { JsonValue, NodeId } from "../../../base/index.ts";
+import type { ReplicationError } from "../../errors.ts";
+import type { AdminCommand } from "../../mode/mode.ts";
+import type { Membership } from "../core/membership.ts";
 
 export interface AddressAnnouncerDeps {
   readonly self: { readonly id: NodeId; readonly address: string };

@@ -1,5 +1,5 @@
-import type { JsonValue } from "../../../base/index.js";
-import { type Membership, toMembership } from "../core/membership.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { type Membership, toMembership } from "../core/membership.ts";
 
 const STATES = ["empty", "data", "rejoining"] as const;
 

@@ -1,8 +1,8 @@
-import type { LogIndex } from "../../../base/index.js";
-import type { LogStore } from "../../ports/index.js";
-import type { ConfigEntry } from "../core/membership.js";
-import type { RaftState } from "../core/state.js";
-import { type MembersFile, neededFrom } from "./members-file.js";
+import type { LogIndex } from "../../../base/index.ts";
+import type { LogStore } from "../../ports/index.ts";
+import type { ConfigEntry } from "../core/membership.ts";
+import type { RaftState } from "../core/state.ts";
+import { type MembersFile, neededFrom } from "./members-file.ts";
 
 /**
  * Copies Raft membership configurations to a separate file (the members file) before log compaction

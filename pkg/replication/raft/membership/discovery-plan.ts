@@ -1,9 +1,9 @@
-import { formatList, type NodeId } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import type { Health } from "../../health-types.js";
-import { bootstrapMembership, isVoter, type Membership, placementOf } from "../core/membership.js";
-import type { BootstrapReport } from "./bootstrap-report.js";
-import { founderOf, type Seed, type SeedFailure, type SeedResponse } from "./survey.js";
+import { formatList, type NodeId } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import type { Health } from "../../health-types.ts";
+import { bootstrapMembership, isVoter, type Membership, placementOf } from "../core/membership.ts";
+import type { BootstrapReport } from "./bootstrap-report.ts";
+import { founderOf, type Seed, type SeedFailure, type SeedResponse } from "./survey.ts";
 
 /** What one round of requests to the seeds has found. */
 export interface Survey {

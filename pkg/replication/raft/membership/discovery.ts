@@ -1,19 +1,19 @@
-import type { NodeId } from "../../../base/index.js";
-import type { Clock, Logger } from "../../../runtime/index.js";
-import { callAdminCommand } from "../../admin/admin-rpc.js";
-import { ReplicationError } from "../../errors.js";
-import type { Health } from "../../health-types.js";
-import type { AdminCommand, AdminResult } from "../../mode/mode.js";
-import { type PeerConnection, type Transport, TransportError } from "../../ports/index.js";
-import { holdsNoData } from "../core/bootstrap.js";
-import { MEMBERS_MAX, type Membership } from "../core/membership.js";
-import type { RaftState } from "../core/state.js";
-import { isBootstrapLog } from "../core/turn.js";
-import type { RaftMessage } from "../messages.js";
-import type { BootstrapReport } from "./bootstrap-report.js";
-import { awaitsLeader, type DiscoveryPlan, planDiscovery } from "./discovery-plan.js";
-import { encodeMemberSettings, type MemberSettings } from "./placement.js";
-import { type Seed, type SeedFailure, type SeedResponse, surveySeed } from "./survey.js";
+import type { NodeId } from "../../../base/index.ts";
+import type { Clock, Logger } from "../../../runtime/index.ts";
+import { callAdminCommand } from "../../admin/admin-rpc.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { Health } from "../../health-types.ts";
+import type { AdminCommand, AdminResult } from "../../mode/mode.ts";
+import { type PeerConnection, type Transport, TransportError } from "../../ports/index.ts";
+import { holdsNoData } from "../core/bootstrap.ts";
+import { MEMBERS_MAX, type Membership } from "../core/membership.ts";
+import type { RaftState } from "../core/state.ts";
+import { isBootstrapLog } from "../core/turn.ts";
+import type { RaftMessage } from "../messages.ts";
+import type { BootstrapReport } from "./bootstrap-report.ts";
+import { awaitsLeader, type DiscoveryPlan, planDiscovery } from "./discovery-plan.ts";
+import { encodeMemberSettings, type MemberSettings } from "./placement.ts";
+import { type Seed, type SeedFailure, type SeedResponse, surveySeed } from "./survey.ts";
 
 export interface DiscoverySettings {
   /** The other nodes to ask. Without any, this node only responds. */

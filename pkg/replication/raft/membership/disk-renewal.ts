@@ -1,7 +1,7 @@
-import type { Term } from "../../../base/index.js";
-import type { Logger } from "../../../runtime/index.js";
-import type { RaftState } from "../core/state.js";
-import type { RaftTiming } from "../mode-deps.js";
+import type { Term } from "../../../base/index.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import type { RaftState } from "../core/state.ts";
+import type { RaftTiming } from "../mode-deps.ts";
 
 export interface DiskRenewalDeps {
   readonly renewDiskId?: (() => Promise<string>) | undefined;

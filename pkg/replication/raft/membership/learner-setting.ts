@@ -1,8 +1,8 @@
-import type { NodeId } from "../../../base/index.js";
-import type { Logger } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.js";
-import { findVoter, isJoint, type Membership } from "../core/membership.js";
+import type { NodeId } from "../../../base/index.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.ts";
+import { findVoter, isJoint, type Membership } from "../core/membership.ts";
 
 export interface LearnerSettingDeps {
   readonly self: NodeId;

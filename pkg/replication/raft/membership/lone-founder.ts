@@ -1,4 +1,4 @@
-import type { RaftSettings } from "../mode-deps.js";
+import type { RaftSettings } from "../mode-deps.ts";
 
 /**
  * RA-63: with `bootstrap: once`, a node asks only its configured peers whether a cluster exists.

@@ -1,9 +1,9 @@
-import type { JsonValue, LogIndex, Position } from "../../../base/index.js";
-import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.js";
-import { readFile, replaceFile } from "../../../runtime/files.js";
-import type { FileSystem } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
-import { type ConfigEntry, encodeMembership, toMembership } from "../core/membership.js";
+import type { JsonValue, LogIndex, Position } from "../../../base/index.ts";
+import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.ts";
+import { readFile, replaceFile } from "../../../runtime/files.ts";
+import type { FileSystem } from "../../../runtime/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import { type ConfigEntry, encodeMembership, toMembership } from "../core/membership.ts";
 
 const FILE = "members.json";
 const FORMAT = 1;

@@ -1,17 +1,17 @@
 /** How the leader learns a member's region, and whether its settings allow it to vote. */
 
-import type { JsonValue, NodeId } from "../../../base/index.js";
-import { callAdminCommand } from "../../admin/admin-rpc.js";
-import { ReplicationError } from "../../errors.js";
-import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.js";
-import type { PeerConnection } from "../../ports/index.js";
+import type { JsonValue, NodeId } from "../../../base/index.ts";
+import { callAdminCommand } from "../../admin/admin-rpc.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { AdminCommand, SettleAdminCommand } from "../../mode/mode.ts";
+import type { PeerConnection } from "../../ports/index.ts";
 import {
   allMembers,
   isSamePlacement,
   type Membership,
   type Placement,
   placementOf,
-} from "../core/membership.js";
+} from "../core/membership.ts";
 
 export interface MemberSettings {
   readonly region?: string | undefined;

@@ -1,5 +1,5 @@
-import { sendCommand } from "../../admin/admin-rpc.js";
-import { kindConflictOf, type PeerConnection } from "../../ports/index.js";
+import { sendCommand } from "../../admin/admin-rpc.ts";
+import { kindConflictOf, type PeerConnection } from "../../ports/index.ts";
 
 /**
  * TR-55: connects to a node before it is added, so that the handshake compares the kinds of state.

@@ -1,8 +1,8 @@
-import type { NodeId } from "../../../base/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { Health } from "../../health-types.js";
-import type { AdminCommand, AdminResult } from "../../mode/mode.js";
-import { type BootstrapReport, decodeBootstrapReport } from "./bootstrap-report.js";
+import type { NodeId } from "../../../base/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { Health } from "../../health-types.ts";
+import type { AdminCommand, AdminResult } from "../../mode/mode.ts";
+import { type BootstrapReport, decodeBootstrapReport } from "./bootstrap-report.ts";
 
 /** A node to ask. Its id is known if it is an initial member. */
 export interface Seed {

@@ -1,11 +1,11 @@
-import { formatList, type JsonValue } from "../../../base/index.js";
-import { problem } from "../../catalogue.js";
-import { isReplicating } from "../../health/member-readiness.js";
-import type { Health, PeerHealth, RegionHealth } from "../../health-types.js";
-import type { ModeHealth } from "../../mode/mode.js";
-import { byCommand, type HealthProblem } from "../../problem.js";
-import { allMembers, type Membership, primaryRegionOf } from "../core/membership.js";
-import type { RaftView } from "../core/view.js";
+import { formatList, type JsonValue } from "../../../base/index.ts";
+import { problem } from "../../catalogue.ts";
+import { isReplicating } from "../../health/member-readiness.ts";
+import type { Health, PeerHealth, RegionHealth } from "../../health-types.ts";
+import type { ModeHealth } from "../../mode/mode.ts";
+import { byCommand, type HealthProblem } from "../../problem.ts";
+import { allMembers, type Membership, primaryRegionOf } from "../core/membership.ts";
+import type { RaftView } from "../core/view.ts";
 
 /** Adds the regions to the health report of a Raft member in region `own`. */
 export function withRegions(health: ModeHealth, view: RaftView, own: string): ModeHealth {

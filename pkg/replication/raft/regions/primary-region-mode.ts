@@ -1,22 +1,22 @@
-import { type JsonValue, parseRegionId } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { noMetrics } from "../../../runtime/index.js";
-import { ReplicationError } from "../../errors.js";
-import { RegionMetrics } from "../../health/region-metrics.js";
+import { type JsonValue, parseRegionId } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { noMetrics } from "../../../runtime/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import { RegionMetrics } from "../../health/region-metrics.ts";
 import type {
   AdminCommand,
   AdminResult,
   AdminTimeout,
   Handler,
   ModeHealth,
-} from "../../mode/mode.js";
-import { termAt } from "../../progress/index.js";
-import { REQUESTS } from "../../requests.js";
-import { findVoter, primaryRegionOf } from "../core/membership.js";
-import { membershipOf } from "../core/turn.js";
-import { RaftMode } from "../mode.js";
-import type { RaftModeDeps } from "../mode-deps.js";
-import { regionStatus, withRegions } from "./health.js";
+} from "../../mode/mode.ts";
+import { termAt } from "../../progress/index.ts";
+import { REQUESTS } from "../../requests.ts";
+import { findVoter, primaryRegionOf } from "../core/membership.ts";
+import { membershipOf } from "../core/turn.ts";
+import { RaftMode } from "../mode.ts";
+import type { RaftModeDeps } from "../mode-deps.ts";
+import { regionStatus, withRegions } from "./health.ts";
 
 const METRICS_INTERVAL_MS = 1_000;
 

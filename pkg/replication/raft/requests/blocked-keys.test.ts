@@ -1,13 +1,13 @@
 import { describe, expect, it } from "vitest";
-import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.js";
-import type { LogIndex, RequestId, Term } from "../../../base/index.js";
-import { noMetrics, silentLogger } from "../../../runtime/index.js";
-import { validateOperations } from "../../../storage/graph/validate.js";
-import { encodeOperations, keysOfCommand, type Operation } from "../../../storage/index.js";
-import { openSegmentedLog } from "../../../wal/index.js";
-import { PayloadPacker, unpackPayloads } from "../../payload.js";
-import type { Entry } from "../../ports/index.js";
-import { BlockedKeys } from "./blocked-keys.js";
+import { SimDisk, seededRandom, VirtualTime } from "../../../../test/support/index.ts";
+import type { LogIndex, RequestId, Term } from "../../../base/index.ts";
+import { noMetrics, silentLogger } from "../../../runtime/index.ts";
+import { validateOperations } from "../../../storage/graph/validate.ts";
+import { encodeOperations, keysOfCommand, type Operation } from "../../../storage/index.ts";
+import { openSegmentedLog } from "../../../wal/index.ts";
+import { PayloadPacker, unpackPayloads } from "../../payload.ts";
+import type { Entry } from "../../ports/index.ts";
+import { BlockedKeys } from "./blocked-keys.ts";
 
 function payloadOf(operations: readonly Operation[], requestId: string): Uint8Array {
   const packer = new PayloadPacker();

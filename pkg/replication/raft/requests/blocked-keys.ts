@@ -1,5 +1,5 @@
-import { type LogIndex, NO_POSITION, type Position } from "../../../base/index.js";
-import type { LogStore } from "../../ports/index.js";
+import { type LogIndex, NO_POSITION, type Position } from "../../../base/index.ts";
+import type { LogStore } from "../../ports/index.ts";
 
 /** The keys that a command writes, decoded from its payload. */
 export interface WrittenKeys {

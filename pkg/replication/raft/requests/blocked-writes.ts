@@ -1,9 +1,9 @@
-import type { LogIndex } from "../../../base/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { Write } from "../../mode/tickets.js";
-import type { LogStore } from "../../ports/index.js";
-import type { RaftState } from "../core/state.js";
-import { BlockedKeys, type KeysOf } from "./blocked-keys.js";
+import type { LogIndex } from "../../../base/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { Write } from "../../mode/tickets.ts";
+import type { LogStore } from "../../ports/index.ts";
+import type { RaftState } from "../core/state.ts";
+import { BlockedKeys, type KeysOf } from "./blocked-keys.ts";
 
 export interface BlockedWritesDeps {
   readonly log: LogStore;

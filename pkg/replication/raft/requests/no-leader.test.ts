@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import type { NodeId } from "../../../base/index.js";
-import type { Membership } from "../core/membership.js";
-import { noLeader } from "./no-leader.js";
+import type { NodeId } from "../../../base/index.ts";
+import type { Membership } from "../core/membership.ts";
+import { noLeader } from "./no-leader.ts";
 
 const member = (id: string) => ({ id: id as NodeId, address: `${id}:1`, disk: id });
 

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../base/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { Member, Membership } from "../core/membership.js";
+import type { NodeId } from "../../../base/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { Member, Membership } from "../core/membership.ts";
 
 export interface NoLeaderDeps {
   readonly membership: Membership;

@@ -1,8 +1,8 @@
-import type { LogIndex, Position, Term } from "../../../base/index.js";
-import { ReplicationError } from "../../errors.js";
-import type { LeaderRead } from "../../forwarding/index.js";
-import type { SettleRead } from "../../mode/mode.js";
-import type { Refusal } from "../../mode/tickets.js";
+import type { LogIndex, Position, Term } from "../../../base/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import type { LeaderRead } from "../../forwarding/index.ts";
+import type { SettleRead } from "../../mode/mode.ts";
+import type { Refusal } from "../../mode/tickets.ts";
 
 export interface ReadIndexesDeps {
   leads(): boolean;

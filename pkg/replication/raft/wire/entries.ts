@@ -1,7 +1,7 @@
-import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.js";
-import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../../ports/index.js";
-import { badField, isRecord, type PayloadRecord } from "../../wire/index.js";
-import { WIRE_LIMITS } from "./limits.js";
+import { isSafeCount, toLogIndex, toTerm } from "../../../base/index.ts";
+import { type Entry, type EntryKind, NAMED_KINDS, type PeerPayload } from "../../ports/index.ts";
+import { badField, isRecord, type PayloadRecord } from "../../wire/index.ts";
+import { WIRE_LIMITS } from "./limits.ts";
 
 const FIELD = "append.entries";
 

@@ -4,5 +4,5 @@
  * sender's id before Raft handles a message.
  */
 
-export { WIRE_LIMITS } from "./limits.js";
-export { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./raft-wire.js";
+export { WIRE_LIMITS } from "./limits.ts";
+export { isRaftType, toPeerMessage, toRaftMessage, type WireSender } from "./raft-wire.ts";

@@ -1,11 +1,11 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { type NodeId, toLogIndex, toTerm } from "../../../base/index.js";
-import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.js";
-import { ReplicationError } from "../../errors.js";
-import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
-import type { RaftMessage } from "../messages.js";
-import { isRaftType, toPeerMessage, toRaftMessage, WIRE_LIMITS } from "./index.js";
+import { type NodeId, toLogIndex, toTerm } from "../../../base/index.ts";
+import { decodeEnvelope, encodeCommand, encodeFrame } from "../../../transport/index.ts";
+import { ReplicationError } from "../../errors.ts";
+import { type Entry, MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.ts";
+import type { RaftMessage } from "../messages.ts";
+import { isRaftType, toPeerMessage, toRaftMessage, WIRE_LIMITS } from "./index.ts";
 
 const SELF = { id: "n1" as NodeId, address: "127.0.0.1:7688" };
 const text = (bytes: Uint8Array) => Buffer.from(bytes).toString();

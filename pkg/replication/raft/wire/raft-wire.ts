@@ -5,10 +5,10 @@ import {
   type Position,
   toLogIndex,
   toTerm,
-} from "../../../base/index.js";
-import { UNREADY_CHARS_MAX } from "../../health/member-readiness.js";
-import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.js";
-import { badField, PayloadFields } from "../../wire/index.js";
+} from "../../../base/index.ts";
+import { UNREADY_CHARS_MAX } from "../../health/member-readiness.ts";
+import { MessageType, type PeerMessage, type PeerPayload } from "../../ports/index.ts";
+import { badField, PayloadFields } from "../../wire/index.ts";
 import type {
   AppendResponse,
   HeartbeatResponse,
@@ -16,9 +16,9 @@ import type {
   VoteRefusal,
   VoteRequest,
   VoteResponse,
-} from "../messages.js";
-import { toEntries, toWireEntries } from "./entries.js";
-import { WIRE_LIMITS } from "./limits.js";
+} from "../messages.ts";
+import { toEntries, toWireEntries } from "./entries.ts";
+import { WIRE_LIMITS } from "./limits.ts";
 
 /**
  * The identity of the sending node. Messages use the wire format of NornicDB, a separate database,

@@ -1,4 +1,4 @@
-import { invariant } from "../../../base/index.js";
+import { invariant } from "../../../base/index.ts";
 
 const KIB = 1024;
 

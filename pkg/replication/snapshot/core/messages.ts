@@ -1,4 +1,4 @@
-import type { JsonValue, LogIndex, Position, Term } from "../../../base/index.js";
+import type { JsonValue, LogIndex, Position, Term } from "../../../base/index.ts";
 
 /**
  * The first message of a snapshot transfer, which describes the snapshot so that the receiver can

@@ -1,6 +1,6 @@
-import { invariant, type LogIndex, type Term } from "../../../base/index.js";
-import type { SnapshotLimits } from "./limits.js";
-import { chunkCount, type Refusal, type SnapshotOffer, type SnapshotReply } from "./messages.js";
+import { invariant, type LogIndex, type Term } from "../../../base/index.ts";
+import type { SnapshotLimits } from "./limits.ts";
+import { chunkCount, type Refusal, type SnapshotOffer, type SnapshotReply } from "./messages.ts";
 
 /** Identifies a request that is waiting for its response. */
 export type Ticket = number;

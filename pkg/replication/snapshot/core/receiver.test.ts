@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { toLogIndex, toTerm } from "../../../base/index.js";
-import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.js";
-import type { SnapshotOffer, SnapshotReply } from "./messages.js";
-import { stepReceiver } from "./receiver.js";
+import { toLogIndex, toTerm } from "../../../base/index.ts";
+import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.ts";
+import type { SnapshotOffer, SnapshotReply } from "./messages.ts";
+import { stepReceiver } from "./receiver.ts";
 import {
   assertReceiver,
   newReceiver,
   type ReceiverEffect,
   type ReceiverInput,
   type ReceiverState,
-} from "./receiver-state.js";
+} from "./receiver-state.ts";
 
 const offer = (more: Partial<SnapshotOffer> = {}): SnapshotOffer => ({
   id: "a",

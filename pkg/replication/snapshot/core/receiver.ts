@@ -1,11 +1,11 @@
-import { type LogIndex, type Term, unreachable } from "../../../base/index.js";
+import { type LogIndex, type Term, unreachable } from "../../../base/index.ts";
 import {
   chunkCount,
   type Refusal,
   type SnapshotOffer,
   type SnapshotReply,
   sameOffer,
-} from "./messages.js";
+} from "./messages.ts";
 import type {
   ReceiverEffect,
   ReceiverInput,
@@ -13,7 +13,7 @@ import type {
   ReceiverStep,
   Ticket,
   Transfer,
-} from "./receiver-state.js";
+} from "./receiver-state.ts";
 
 type InputOf<Kind extends ReceiverInput["kind"]> = Extract<ReceiverInput, { kind: Kind }>;
 type Completion = InputOf<"synced" | "verified" | "installed" | "install_failed" | "stage_failed">;

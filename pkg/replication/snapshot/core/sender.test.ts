@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { toLogIndex, toTerm } from "../../../base/index.js";
-import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.js";
-import type { Refusal, SnapshotReply } from "./messages.js";
+import { toLogIndex, toTerm } from "../../../base/index.ts";
+import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.ts";
+import type { Refusal, SnapshotReply } from "./messages.ts";
 import {
   assertSender,
   newSender,
@@ -9,7 +9,7 @@ import {
   type SenderInput,
   type SenderState,
   stepSender,
-} from "./sender.js";
+} from "./sender.ts";
 
 const LIMITS: SnapshotLimits = { ...SNAPSHOT_LIMITS, chunkBytes: 1, windowBytes: 4 };
 const ack = (next: number): SnapshotReply => ({ kind: "ack", id: "a", next });

@@ -1,6 +1,6 @@
-import { invariant, type LogIndex, type Term, unreachable } from "../../../base/index.js";
-import { type SnapshotLimits, windowChunks } from "./limits.js";
-import type { Refusal, SnapshotReply } from "./messages.js";
+import { invariant, type LogIndex, type Term, unreachable } from "../../../base/index.ts";
+import { type SnapshotLimits, windowChunks } from "./limits.ts";
+import type { Refusal, SnapshotReply } from "./messages.ts";
 
 /**
  * Identifies the request that a response belongs to. `round` increases each time the sender rewinds

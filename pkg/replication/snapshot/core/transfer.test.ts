@@ -1,16 +1,16 @@
 import { describe, expect, it } from "vitest";
-import { type SeededRandom, seededRandom } from "../../../../test/support/index.js";
-import { toLogIndex, toTerm } from "../../../base/index.js";
-import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.js";
-import type { SnapshotOffer, SnapshotReply } from "./messages.js";
-import { stepReceiver } from "./receiver.js";
+import { type SeededRandom, seededRandom } from "../../../../test/support/index.ts";
+import { toLogIndex, toTerm } from "../../../base/index.ts";
+import { SNAPSHOT_LIMITS, type SnapshotLimits } from "./limits.ts";
+import type { SnapshotOffer, SnapshotReply } from "./messages.ts";
+import { stepReceiver } from "./receiver.ts";
 import {
   assertReceiver,
   newReceiver,
   type ReceiverEffect,
   type ReceiverInput,
   type ReceiverState,
-} from "./receiver-state.js";
+} from "./receiver-state.ts";
 import {
   assertSender,
   newSender,
@@ -20,7 +20,7 @@ import {
   type SenderState,
   type SentMessage,
   stepSender,
-} from "./sender.js";
+} from "./sender.ts";
 
 const LIMITS: SnapshotLimits = {
   ...SNAPSHOT_LIMITS,

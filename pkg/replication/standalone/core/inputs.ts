@@ -1,5 +1,5 @@
-import type { Position } from "../../../base/index.js";
-import type { HardState } from "../../ports/index.js";
+import type { Position } from "../../../base/index.ts";
+import type { HardState } from "../../ports/index.ts";
 
 /** The startup event of standalone mode: the state recovered from disk. */
 export interface StandaloneInput {

@@ -1,7 +1,7 @@
-import { invariant, type LogIndex, type Term } from "../../../base/index.js";
-import { DISK_OK, type DiskConditions } from "../../core/disk-conditions.js";
-import { assertWaiting } from "../../core/invariants.js";
-import type { StandaloneInput } from "./inputs.js";
+import { invariant, type LogIndex, type Term } from "../../../base/index.ts";
+import { DISK_OK, type DiskConditions } from "../../core/disk-conditions.ts";
+import { assertWaiting } from "../../core/invariants.ts";
+import type { StandaloneInput } from "./inputs.ts";
 
 /** Pending writes. The request `tickets[i]` waits for entry `first + i`. */
 export interface PendingBatch {

@@ -1,10 +1,10 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import type { LogIndex, Term } from "../../../base/index.js";
-import type { Effect, Input as SharedInput } from "../../core/effects.js";
-import type { StandaloneInput } from "./inputs.js";
-import { assertStandaloneInvariants, INITIAL_STATE, type StandaloneState } from "./state.js";
-import { standaloneCore } from "./step.js";
+import type { LogIndex, Term } from "../../../base/index.ts";
+import type { Effect, Input as SharedInput } from "../../core/effects.ts";
+import type { StandaloneInput } from "./inputs.ts";
+import { assertStandaloneInvariants, INITIAL_STATE, type StandaloneState } from "./state.ts";
+import { standaloneCore } from "./step.ts";
 
 type Input = SharedInput | StandaloneInput;
 

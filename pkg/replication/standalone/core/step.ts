@@ -1,4 +1,4 @@
-import { invariant, type LogIndex, type Term, unreachable } from "../../../base/index.js";
+import { invariant, type LogIndex, type Term, unreachable } from "../../../base/index.ts";
 import {
   afterDiskCheck,
   type DiskConditions,
@@ -6,7 +6,7 @@ import {
   diskPressureReason,
   FULL,
   SPACE_AVAILABLE,
-} from "../../core/disk-conditions.js";
+} from "../../core/disk-conditions.ts";
 import {
   type Core,
   type CoreView,
@@ -15,15 +15,15 @@ import {
   isAbort,
   type Proposal,
   type Step,
-} from "../../core/effects.js";
-import { type Entry, encodeLevel } from "../../ports/index.js";
-import type { StandaloneInput } from "./inputs.js";
+} from "../../core/effects.ts";
+import { type Entry, encodeLevel } from "../../ports/index.ts";
+import type { StandaloneInput } from "./inputs.ts";
 import {
   assertStandaloneInvariants,
   INITIAL_STATE,
   type PendingBatch,
   type StandaloneState,
-} from "./state.js";
+} from "./state.ts";
 
 type Of<Kind extends Input["kind"]> = Extract<Input, { kind: Kind }>;
 type StandaloneStep = Step<StandaloneState>;

@@ -1,5 +1,5 @@
 import { describe, expect, test } from "vitest";
-import type { NodeId } from "../../../base/index.js";
+import type { NodeId } from "../../../base/index.ts";
 import {
   chooseRepair,
   diffKeys,
@@ -8,8 +8,8 @@ import {
   type ReplicaChecksums,
   sampleShards,
   samplesDiffer,
-} from "./judge.js";
-import { VERIFY_LIMITS } from "./limits.js";
+} from "./judge.ts";
+import { VERIFY_LIMITS } from "./limits.ts";
 
 const id = (name: string) => name as NodeId;
 

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../base/index.js";
-import type { ContentKey, ShardSample } from "../../ports/index.js";
-import { VERIFY_LIMITS } from "./limits.js";
+import type { NodeId } from "../../../base/index.ts";
+import type { ContentKey, ShardSample } from "../../ports/index.ts";
+import { VERIFY_LIMITS } from "./limits.ts";
 
 const MILLION = 1_000_000;
 

@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId } from "../../../base/index.js";
-import type { ContentQuery, ContentResults } from "../../ports/index.js";
-import type { Evidence } from "./review.js";
-import type { SelfCheck } from "./self-check.js";
+import type { LogIndex, NodeId } from "../../../base/index.ts";
+import type { ContentQuery, ContentResults } from "../../ports/index.ts";
+import type { Evidence } from "./review.ts";
+import type { SelfCheck } from "./self-check.ts";
 
 /**
  * The payload of a marker, the log entry at which replicas are compared or repaired. Every replica

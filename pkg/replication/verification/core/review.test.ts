@@ -1,8 +1,8 @@
 import { expect, it } from "vitest";
-import type { NodeId } from "../../../base/index.js";
-import { judge } from "./judge.js";
-import { VERIFY_LIMITS } from "./limits.js";
-import { review } from "./review.js";
+import type { NodeId } from "../../../base/index.ts";
+import { judge } from "./judge.ts";
+import { VERIFY_LIMITS } from "./limits.ts";
+import { review } from "./review.ts";
 
 /** Each replica is `engine:content:last acknowledged index`. */
 it.each([

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../base/index.js";
-import { differences, type Verdict } from "./judge.js";
-import type { Finding } from "./self-check.js";
+import type { NodeId } from "../../../base/index.ts";
+import { differences, type Verdict } from "./judge.ts";
+import type { Finding } from "./self-check.ts";
 
 /** The newest ranges that a replica reports in each list. */
 export const RANGES_MAX = 20_000;

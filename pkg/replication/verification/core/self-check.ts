@@ -1,5 +1,5 @@
-import type { NodeId } from "../../../base/index.js";
-import { differences, judge, type ReplicaChecksums, type Verdict } from "./judge.js";
+import type { NodeId } from "../../../base/index.ts";
+import { differences, judge, type ReplicaChecksums, type Verdict } from "./judge.ts";
 
 /** The checksums that a replica derives without reading its current data. */
 export interface SelfCheck {

@@ -1,7 +1,7 @@
 /** What is wrong at an application's path, with the commands that keep either side. */
 
-import { sh } from "../../../base/shell.js";
-import type { Guard } from "./guard-file.js";
+import { sh } from "../../../base/shell.ts";
+import type { Guard } from "./guard-file.ts";
 
 export function guardDeleted(file: string): string {
   return `the guard ${file} was deleted, which does not reset the replicated database: restart the node to keep that database, or replace its content with nornicctl sqlite import`;

@@ -1,7 +1,7 @@
 /** What a plain file has besides its content, and `nornicctl sqlite leave` gives back. */
 
 import { chmodSync, chownSync, type Stats, statSync } from "node:fs";
-import { isInWalMode } from "../../file/file-header.js";
+import { isInWalMode } from "../../file/file-header.ts";
 
 export const PRIVATE_MODE = 0o600;
 export const PERMISSION_BITS = 0o777;

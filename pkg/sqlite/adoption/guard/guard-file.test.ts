@@ -10,7 +10,7 @@ import {
   placeGuard,
   removeKeptJournals,
   replaceGuardBy,
-} from "./guard-file.js";
+} from "./guard-file.ts";
 
 const GUARD = { history: "h", dataDir: '/a "quoted"\ndirectory' };
 

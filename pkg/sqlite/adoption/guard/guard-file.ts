@@ -6,17 +6,17 @@
 
 import * as fs from "node:fs";
 import { basename, dirname, join } from "node:path";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.js";
-import { hasCode, systemError } from "../../../runtime/node/system-error.js";
-import { isMountPoint } from "../../../runtime/node/volume.js";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { syncDirectoryNow, syncFileNow } from "../../../runtime/node/sync-path.ts";
+import { hasCode, systemError } from "../../../runtime/node/system-error.ts";
+import { isMountPoint } from "../../../runtime/node/volume.ts";
 import {
   attributesOf,
   type FileAttributes,
   PERMISSION_BITS,
   PRIVATE_MODE,
   setAccess,
-} from "./file-attributes.js";
+} from "./file-attributes.ts";
 
 /** 0.10.0 does not recognize a guard directory. */
 export const GUARD_DIRECTORY_LEVEL = 15;

@@ -1,9 +1,9 @@
 import { existsSync, mkdirSync, rmSync, writeFileSync } from "node:fs";
 import { dirname } from "node:path";
-import { messageOf } from "../../../base/message-of.js";
-import { problemIf } from "../../../replication/catalogue.js";
-import type { HealthProblem } from "../../../replication/problem.js";
-import type { Logger } from "../../../runtime/index.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { problemIf } from "../../../replication/catalogue.ts";
+import type { HealthProblem } from "../../../replication/problem.ts";
+import type { Logger } from "../../../runtime/index.ts";
 import {
   guardDeleted,
   guardEntered,
@@ -12,8 +12,8 @@ import {
   noBackup,
   notAdopted,
   trialDiffers,
-} from "./defects.js";
-import { type FileAttributes, PRIVATE_MODE } from "./file-attributes.js";
+} from "./defects.ts";
+import { type FileAttributes, PRIVATE_MODE } from "./file-attributes.ts";
 import {
   encloseGuard,
   examinePath,
@@ -22,7 +22,7 @@ import {
   type PathContent,
   placeGuard,
   removeKeptJournals,
-} from "./guard-file.js";
+} from "./guard-file.ts";
 
 /** Beside a file that 0.7.0 has adopted. Its users were also told to create it, to keep the cluster's data. */
 export const markerOf = (file: string): string => `${file}.adopted`;

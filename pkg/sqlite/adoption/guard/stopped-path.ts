@@ -1,13 +1,13 @@
 import { existsSync, mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
-import { connect } from "../../file/connection.js";
-import { readMetadata } from "../../file/metadata.js";
-import { differsFromAdopted, identifySource } from "../../scan/copy-source.js";
-import { isAdoptable } from "../../writer/adopt.js";
-import { guardEntered, guardReplaced } from "./defects.js";
-import { examinePath } from "./guard-file.js";
-import { markerOf } from "./path-guard.js";
+import { connect } from "../../file/connection.ts";
+import { readMetadata } from "../../file/metadata.ts";
+import { differsFromAdopted, identifySource } from "../../scan/copy-source.ts";
+import { isAdoptable } from "../../writer/adopt.ts";
+import { guardEntered, guardReplaced } from "./defects.ts";
+import { examinePath } from "./guard-file.ts";
+import { markerOf } from "./path-guard.ts";
 
 /** Why the next open of the application's file would fail, given the replica of a stopped node. */
 export async function defectOfStopped(file: string, replica: string): Promise<string | undefined> {

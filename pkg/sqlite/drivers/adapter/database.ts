@@ -1,15 +1,15 @@
-import { notReplicable } from "../../errors.js";
-import { ReplicatedDatabase } from "../better-sqlite3/database.js";
-import { Handle, toDriverError } from "../better-sqlite3/handle.js";
-import type { ErrorClass } from "../better-sqlite3/original.js";
-import { withBlobsAsText } from "../blob-patterns.js";
-import { DriverConnection } from "../connection.js";
-import { cannotOpen } from "../errors.js";
-import type { DriverNode, NodeOf } from "../node.js";
-import { firstStatement, planOf, splitScript } from "../plan.js";
-import { prepare } from "../sqlite3/quoted-strings.js";
-import { detachIterators, Query } from "./query.js";
-import { QueryCache } from "./query-cache.js";
+import { notReplicable } from "../../errors.ts";
+import { ReplicatedDatabase } from "../better-sqlite3/database.ts";
+import { Handle, toDriverError } from "../better-sqlite3/handle.ts";
+import type { ErrorClass } from "../better-sqlite3/original.ts";
+import { withBlobsAsText } from "../blob-patterns.ts";
+import { DriverConnection } from "../connection.ts";
+import { cannotOpen } from "../errors.ts";
+import type { DriverNode, NodeOf } from "../node.ts";
+import { firstStatement, planOf, splitScript } from "../plan.ts";
+import { prepare } from "../sqlite3/quoted-strings.ts";
+import { detachIterators, Query } from "./query.ts";
+import { QueryCache } from "./query-cache.ts";
 
 export interface AdapterOptions {
   readonly isReadOnly?: boolean;

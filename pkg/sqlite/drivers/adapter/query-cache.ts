@@ -1,8 +1,8 @@
-import type { Statement } from "../../file/connection.js";
-import { StatementCache } from "../../sql/statement-cache.js";
-import type { DriverConnection } from "../connection.js";
-import type { Steps } from "../protocol.js";
-import type { Query } from "./query.js";
+import type { Statement } from "../../file/connection.ts";
+import { StatementCache } from "../../sql/statement-cache.ts";
+import type { DriverConnection } from "../connection.ts";
+import type { Steps } from "../protocol.ts";
+import type { Query } from "./query.ts";
 
 /** ORMs prepare a query for each execution, which would cost several times as much as a point read. */
 export class QueryCache extends StatementCache<Query> {

@@ -1,11 +1,11 @@
-import type { ColumnDefinition } from "../../file/connection.js";
-import { type Parameters, replaceParameters } from "../../sql/parameters.js";
-import type { Row, SqlParam, SqlValue } from "../../values.js";
-import type { Handle } from "../better-sqlite3/handle.js";
-import { Statement } from "../better-sqlite3/statement.js";
-import { type Plan, planOf } from "../plan.js";
-import { isRewritten, originalName, type Rewritten } from "../sqlite3/quoted-strings.js";
-import { nativeArguments } from "../values.js";
+import type { ColumnDefinition } from "../../file/connection.ts";
+import { type Parameters, replaceParameters } from "../../sql/parameters.ts";
+import type { Row, SqlParam, SqlValue } from "../../values.ts";
+import type { Handle } from "../better-sqlite3/handle.ts";
+import { Statement } from "../better-sqlite3/statement.ts";
+import { type Plan, planOf } from "../plan.ts";
+import { isRewritten, originalName, type Rewritten } from "../sqlite3/quoted-strings.ts";
+import { nativeArguments } from "../values.ts";
 
 /** A new object or array, whose blobs are `Buffer`s with a memory of their own. */
 export type QueryRow = Row | SqlValue[];

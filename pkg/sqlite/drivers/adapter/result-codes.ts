@@ -1,4 +1,4 @@
-import { RESULT_CODES } from "../sqlite3/constants.js";
+import { RESULT_CODES } from "../sqlite3/constants.ts";
 
 /** The extended result codes that a statement can give, in the order of their numbers. */
 const EXTENDED: Readonly<Record<string, readonly string[]>> = {

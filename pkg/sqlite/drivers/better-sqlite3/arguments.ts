@@ -1,8 +1,8 @@
 /** Checks arguments, with the errors of better-sqlite3. */
 
-import type { Parameters } from "../../sql/parameters.js";
-import { isPlainObject, type SqlParam } from "../../values.js";
-import { copyBytes } from "../values.js";
+import type { Parameters } from "../../sql/parameters.ts";
+import { isPlainObject, type SqlParam } from "../../values.ts";
+import { copyBytes } from "../values.ts";
 
 export type Options = Readonly<Record<string, unknown>>;
 

@@ -1,13 +1,13 @@
-import { notReplicable } from "../../errors.js";
-import type { Connection } from "../../file/connection.js";
-import { backUp, checkDestination, type Progress, serialize } from "../copies.js";
-import { EXTENSION_HINT } from "../errors.js";
-import { planOf, splitScript } from "../plan.js";
-import { nativeArguments } from "../values.js";
-import { booleanOption, checkString, optionsOf, toggleOf } from "./arguments.js";
-import { type Handle, toDriverError } from "./handle.js";
-import { Statement } from "./statement.js";
-import { transactionOf } from "./transaction.js";
+import { notReplicable } from "../../errors.ts";
+import type { Connection } from "../../file/connection.ts";
+import { backUp, checkDestination, type Progress, serialize } from "../copies.ts";
+import { EXTENSION_HINT } from "../errors.ts";
+import { planOf, splitScript } from "../plan.ts";
+import { nativeArguments } from "../values.ts";
+import { booleanOption, checkString, optionsOf, toggleOf } from "./arguments.ts";
+import { type Handle, toDriverError } from "./handle.ts";
+import { Statement } from "./statement.ts";
+import { transactionOf } from "./transaction.ts";
 
 /** The methods of better-sqlite3's `Database` for the replicated file. */
 export class ReplicatedDatabase {

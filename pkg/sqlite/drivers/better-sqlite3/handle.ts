@@ -1,17 +1,20 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import { SqliteError } from "../../errors.js";
-import { NativeDatabase } from "../../file/connection.js";
-import type { SqlParam } from "../../values.js";
-import type { DriverConnection } from "../connection.js";
-import { failureOf } from "../errors.js";
-import type { Plan } from "../plan.js";
-import type { Steps } from "../protocol.js";
-import { expandedSql } from "../scratch.js";
-import { isInsideCall, runCall } from "../termination.js";
-import type { ErrorClass, Original } from "./original.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { SqliteError } from "../../errors.ts";
+import { NativeDatabase } from "../../file/connection.ts";
+import type { SqlParam } from "../../values.ts";
+import type { DriverConnection } from "../connection.ts";
+import { failureOf } from "../errors.ts";
+import type { Plan } from "../plan.ts";
+import type { Steps } from "../protocol.ts";
+import { expandedSql } from "../scratch.ts";
+import { isInsideCall, runCall } from "../termination.ts";
+import type { ErrorClass, Original } from "./original.ts";
 
 /** The state that a database shares with its statements and iterators. */
 export class Handle {
+  readonly connection: DriverConnection;
+  readonly original: Original;
+  readonly verbose: ((sql: string) => void) | undefined;
   isOpen = true;
   /** A statement is running, and may have called a function of the application. */
   isBusy = false;
@@ -19,10 +22,13 @@ export class Handle {
   readonly iterators = new Set<{ buffer(): void }>();
 
   constructor(
-    readonly connection: DriverConnection,
-    readonly original: Original,
-    readonly verbose: ((sql: string) => void) | undefined,
+    connection: DriverConnection,
+    original: Original,
+    verbose: ((sql: string) => void) | undefined,
   ) {
+    this.connection = connection;
+    this.original = original;
+    this.verbose = verbose;
     connection.isDefensive = true;
   }
 

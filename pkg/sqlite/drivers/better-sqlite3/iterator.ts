@@ -1,5 +1,5 @@
-import { fileReplaced } from "../replica-file.js";
-import type { Handle } from "./handle.js";
+import { fileReplaced } from "../replica-file.ts";
+import type { Handle } from "./handle.ts";
 
 type Rows = IterableIterator<unknown>;
 
@@ -98,12 +98,11 @@ export class Cursor {
 
 /** The application's view of a `Cursor`. */
 export class StatementIterator implements Rows {
+  readonly statement: object;
   readonly #cursor: Cursor;
 
-  constructor(
-    readonly statement: object,
-    cursor: Cursor,
-  ) {
+  constructor(statement: object, cursor: Cursor) {
+    this.statement = statement;
     if (!(cursor instanceof Cursor)) throw new TypeError("Disabled constructor");
     this.#cursor = cursor;
   }

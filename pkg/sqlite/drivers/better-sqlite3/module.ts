@@ -1,11 +1,11 @@
-import { IS_OWN, NativeDatabase } from "../../file/connection.js";
-import { DriverConnection } from "../connection.js";
-import { cannotOpen } from "../errors.js";
-import type { NodeOf } from "../node.js";
-import { booleanOption, optionsOf } from "./arguments.js";
-import { ReplicatedDatabase } from "./database.js";
-import { Handle, toDriverError } from "./handle.js";
-import { describeOriginal, type Original } from "./original.js";
+import { IS_OWN, NativeDatabase } from "../../file/connection.ts";
+import { DriverConnection } from "../connection.ts";
+import { cannotOpen } from "../errors.ts";
+import type { NodeOf } from "../node.ts";
+import { booleanOption, optionsOf } from "./arguments.ts";
+import { ReplicatedDatabase } from "./database.ts";
+import { Handle, toDriverError } from "./handle.ts";
+import { describeOriginal, type Original } from "./original.ts";
 
 type Constructor = typeof NativeDatabase;
 type Methods = Record<string, (...args: unknown[]) => unknown>;

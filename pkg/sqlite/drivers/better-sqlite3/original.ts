@@ -1,4 +1,4 @@
-import type { NativeDatabase } from "../../file/connection.js";
+import type { NativeDatabase } from "../../file/connection.ts";
 
 export type ErrorClass = new (message: string, code: string) => Error;
 

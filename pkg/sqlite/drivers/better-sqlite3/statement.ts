@@ -1,15 +1,15 @@
-import type { ConnectionResult } from "../../api/connection.js";
-import { notReplicable } from "../../errors.js";
-import type { ColumnDefinition, Statement as NativeStatement } from "../../file/connection.js";
-import type { Row, SqlParam, SqlValue } from "../../values.js";
-import type { Compiled } from "../connection.js";
-import { firstStatement, type Plan, planOf } from "../plan.js";
-import type { Steps } from "../protocol.js";
-import { expandedSql } from "../scratch.js";
-import { arraysOf, nativeArguments, objectsOf, wellFormedArgument } from "../values.js";
-import { toggleOf, valuesOf } from "./arguments.js";
-import { Handle } from "./handle.js";
-import { Cursor, StatementIterator } from "./iterator.js";
+import type { ConnectionResult } from "../../api/connection.ts";
+import { notReplicable } from "../../errors.ts";
+import type { ColumnDefinition, Statement as NativeStatement } from "../../file/connection.ts";
+import type { Row, SqlParam, SqlValue } from "../../values.ts";
+import type { Compiled } from "../connection.ts";
+import { firstStatement, type Plan, planOf } from "../plan.ts";
+import type { Steps } from "../protocol.ts";
+import { expandedSql } from "../scratch.ts";
+import { arraysOf, nativeArguments, objectsOf, wellFormedArgument } from "../values.ts";
+import { toggleOf, valuesOf } from "./arguments.ts";
+import { Handle } from "./handle.ts";
+import { Cursor, StatementIterator } from "./iterator.ts";
 
 type RowMode = "flat" | "pluck" | "expand" | "raw";
 type Method = "run" | "get" | "all";

@@ -1,4 +1,4 @@
-import type { Handle } from "./handle.js";
+import type { Handle } from "./handle.ts";
 
 type Body = (this: unknown, ...args: unknown[]) => unknown;
 

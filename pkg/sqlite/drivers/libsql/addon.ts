@@ -1,8 +1,8 @@
-import { AdapterFile } from "../adapter/database.js";
-import type { NodeOf } from "../node.js";
-import { LibsqlDatabase } from "./database.js";
-import { addonError } from "./errors.js";
-import { LibsqlRows, LibsqlStatement, type Timings } from "./statement.js";
+import { AdapterFile } from "../adapter/database.ts";
+import type { NodeOf } from "../node.ts";
+import { LibsqlDatabase } from "./database.ts";
+import { addonError } from "./errors.ts";
+import { LibsqlRows, LibsqlStatement, type Timings } from "./statement.ts";
 
 type AddonFunction = (this: unknown, ...args: unknown[]) => unknown;
 export type LibsqlAddon = Readonly<Record<string, AddonFunction>>;

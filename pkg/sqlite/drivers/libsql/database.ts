@@ -1,21 +1,19 @@
-import type { AdapterDatabase, AdapterFile } from "../adapter/database.js";
-import { IdleReaders } from "./idle-readers.js";
-import { additionIn, OWN_SQL_REMEDY } from "./own-sql.js";
-import { checkBoolean, LibsqlStatement, type Timings } from "./statement.js";
+import type { AdapterDatabase, AdapterFile } from "../adapter/database.ts";
+import { IdleReaders } from "./idle-readers.ts";
+import { additionIn, OWN_SQL_REMEDY } from "./own-sql.ts";
+import { checkBoolean, LibsqlStatement, type Timings } from "./statement.ts";
 
 const idleReaders = new IdleReaders();
 
 /** The methods have the names of the addon's functions, which pass this object as `this`. */
 export class LibsqlDatabase {
+  readonly timings: Timings;
   readonly #file: AdapterFile;
   readonly #database: AdapterDatabase;
   #hasSafeIntegers = false;
 
-  constructor(
-    file: AdapterFile,
-    busyMs: number,
-    readonly timings: Timings,
-  ) {
+  constructor(file: AdapterFile, busyMs: number, timings: Timings) {
+    this.timings = timings;
     const check = (sql: string): void => {
       const addition = additionIn(sql);
       if (addition !== undefined) file.refuse(addition, OWN_SQL_REMEDY);

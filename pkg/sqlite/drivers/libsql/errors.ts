@@ -1,6 +1,6 @@
-import { notReplicable } from "../../errors.js";
-import { resultNumberOf } from "../adapter/result-codes.js";
-import { additionBehind, OWN_SQL_REMEDY } from "./own-sql.js";
+import { notReplicable } from "../../errors.ts";
+import { resultNumberOf } from "../adapter/result-codes.ts";
+import { additionBehind, OWN_SQL_REMEDY } from "./own-sql.ts";
 
 /** The codes that are newer than the addon's list of names. */
 const UNNAMED = /^SQLITE_(CONSTRAINT_(PINNED|DATATYPE)|ERROR_|LOCKED_VTAB)/;

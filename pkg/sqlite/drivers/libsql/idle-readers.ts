@@ -1,4 +1,4 @@
-import type { LocalReader } from "../local-reader.js";
+import type { LocalReader } from "../local-reader.ts";
 
 /** Enough for the pool of an ORM, or for a client's concurrent transactions. */
 const IDLE_READERS_MAX = 16;

@@ -1,7 +1,7 @@
 /** Recognizes libSQL's additions to SQL, which the node's SQLite lacks or would misread. */
 
-import { firstWordOf } from "../../sql/classify.js";
-import { tokenize } from "../../sql/tokens.js";
+import { firstWordOf } from "../../sql/classify.ts";
+import { tokenize } from "../../sql/tokens.ts";
 
 const VECTOR_TYPE = /^(f(64|32|16|b16|8|1bit)_blob|float(64|32|16|b16|8|1bit))$/;
 /** A name after one of these, and before a parenthesis, is that of a table. */

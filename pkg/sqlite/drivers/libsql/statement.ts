@@ -1,11 +1,11 @@
 import { types } from "node:util";
-import { systemClock } from "../../../runtime/node/time.js";
-import type { ColumnDefinition } from "../../file/connection.js";
-import type { SqlParam, SqlValue } from "../../values.js";
-import type { AdapterDatabase } from "../adapter/database.js";
-import type { Query, QueryRow } from "../adapter/query.js";
-import { copyBytes } from "../values.js";
-import { addonError } from "./errors.js";
+import { systemClock } from "../../../runtime/node/time.ts";
+import type { ColumnDefinition } from "../../file/connection.ts";
+import type { SqlParam, SqlValue } from "../../values.ts";
+import type { AdapterDatabase } from "../adapter/database.ts";
+import type { Query, QueryRow } from "../adapter/query.ts";
+import { copyBytes } from "../values.ts";
+import { addonError } from "./errors.ts";
 
 /** Which results have a duration in the application's version. */
 export type Timings = Readonly<Record<"inRun" | "inGet", boolean>>;
@@ -104,10 +104,13 @@ export class LibsqlStatement {
 }
 
 export class LibsqlRows {
-  constructor(
-    readonly rows: Iterator<QueryRow>,
-    readonly failure?: { readonly error: unknown },
-  ) {}
+  readonly rows: Iterator<QueryRow>;
+  readonly failure: { readonly error: unknown } | undefined;
+
+  constructor(rows: Iterator<QueryRow>, failure?: { readonly error: unknown }) {
+    this.rows = rows;
+    this.failure = failure;
+  }
 
   /** Fills the page from its start. Versions before 0.3.18 pass none, and take one row. */
   rowsNext(page: unknown[] = [undefined]): unknown {

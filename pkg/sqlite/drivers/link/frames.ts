@@ -2,11 +2,11 @@
 
 import type { Socket } from "node:net";
 import path from "node:path";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { splitFrames, toFrame } from "../../format/frames.js";
-import type { Response } from "../../remote/protocol.js";
-import { pack, stringify, unpack } from "../../values.js";
-import type { DriverCall } from "../protocol.js";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { splitFrames, toFrame } from "../../format/frames.ts";
+import type { Response } from "../../remote/protocol.ts";
+import { pack, stringify, unpack } from "../../values.ts";
+import type { DriverCall } from "../protocol.ts";
 
 /** Raise it with every change of `DriverCalls`. `Hello` and the response to it never change. */
 export const LINK_VERSION = 5;

@@ -1,10 +1,10 @@
-import { GENERATED_PREFIX } from "../../../replication/attempt.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Cancel, Timers } from "../../../runtime/index.js";
-import { type Response, toFailure, unwrap } from "../../remote/protocol.js";
-import { parseControl } from "../../session/control.js";
-import { unknownOutcome } from "../errors.js";
-import { DRIVER_LIMITS } from "../limits.js";
+import { GENERATED_PREFIX } from "../../../replication/attempt.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Cancel, Timers } from "../../../runtime/index.ts";
+import { type Response, toFailure, unwrap } from "../../remote/protocol.ts";
+import { parseControl } from "../../session/control.ts";
+import { unknownOutcome } from "../errors.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
 import {
   type DriverCall,
   type DriverCalls,
@@ -13,7 +13,7 @@ import {
   type SavedSession,
   type SessionResponse,
   type SessionState,
-} from "../protocol.js";
+} from "../protocol.ts";
 
 /** The connection ended before the response. The node may have run the call. */
 export const LOST: unique symbol = Symbol("connection lost");

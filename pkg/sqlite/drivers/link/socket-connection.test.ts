@@ -2,10 +2,10 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { connectLocal, listenLocal } from "../../../runtime/node/local-socket.js";
-import { HELLO_ID, LINK_VERSION, writeFrame } from "./frames.js";
-import { LOST } from "./link.js";
-import { connectToNode } from "./socket-connection.js";
+import { connectLocal, listenLocal } from "../../../runtime/node/local-socket.ts";
+import { HELLO_ID, LINK_VERSION, writeFrame } from "./frames.ts";
+import { LOST } from "./link.ts";
+import { connectToNode } from "./socket-connection.ts";
 
 it("DL-1 reports a lost connection before its calls, which the link would repeat on it", async () => {
   const directory = mkdtempSync(path.join(tmpdir(), "socket-"));

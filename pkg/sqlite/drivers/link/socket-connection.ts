@@ -1,5 +1,5 @@
 import type { Socket } from "node:net";
-import { type Response, unwrap } from "../../remote/protocol.js";
+import { type Response, unwrap } from "../../remote/protocol.ts";
 import {
   HELLO_ID,
   type Hello,
@@ -7,8 +7,8 @@ import {
   readFrames,
   type Welcome,
   writeFrame,
-} from "./frames.js";
-import { type ConnectionEvents, LOST, type NodeConnection } from "./link.js";
+} from "./frames.ts";
+import { type ConnectionEvents, LOST, type NodeConnection } from "./link.ts";
 
 /**
  * Introduces this client to the node behind the socket.

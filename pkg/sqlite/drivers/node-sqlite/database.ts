@@ -1,10 +1,10 @@
-import { statementsOf } from "../../sql/classify.js";
-import type { AdapterDatabase, AdapterFile } from "../adapter/database.js";
-import type { Implementation, Methods, RealDatabase } from "./facade.js";
-import { AGGREGATE_OPTIONS, aggregateOf, FUNCTION_OPTIONS, scalarOf } from "./functions.js";
-import { type Options, type Original, optionsReadBy, SETTERS } from "./original.js";
-import { NodeStatement } from "./statement.js";
-import { tagStoreOf } from "./tag-store.js";
+import { statementsOf } from "../../sql/classify.ts";
+import type { AdapterDatabase, AdapterFile } from "../adapter/database.ts";
+import type { Implementation, Methods, RealDatabase } from "./facade.ts";
+import { AGGREGATE_OPTIONS, aggregateOf, FUNCTION_OPTIONS, scalarOf } from "./functions.ts";
+import { type Options, type Original, optionsReadBy, SETTERS } from "./original.ts";
+import { NodeStatement } from "./statement.ts";
+import { tagStoreOf } from "./tag-store.ts";
 
 export interface DatabaseDeps {
   /** The object that the application holds. */

@@ -1,8 +1,8 @@
 /** Translates an application's functions into the arguments with which better-sqlite3 defines them. */
 
-import type { SqlValue } from "../../values.js";
-import type { Options, Original } from "./original.js";
-import { toJavaScript } from "./statement.js";
+import type { SqlValue } from "../../values.ts";
+import type { Options, Original } from "./original.ts";
+import { toJavaScript } from "./statement.ts";
 
 type Callback = (...args: unknown[]) => unknown;
 

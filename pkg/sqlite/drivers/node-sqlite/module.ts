@@ -1,10 +1,10 @@
 import { existsSync } from "node:fs";
 import path from "node:path";
 import { fileURLToPath, pathToFileURL } from "node:url";
-import { AdapterFile } from "../adapter/database.js";
-import { restoreRefused } from "../copies.js";
-import type { NodeOf } from "../node.js";
-import { NodeDatabase } from "./database.js";
+import { AdapterFile } from "../adapter/database.ts";
+import { restoreRefused } from "../copies.ts";
+import type { NodeOf } from "../node.ts";
+import { NodeDatabase } from "./database.ts";
 import {
   type Facade,
   facadeOf,
@@ -12,9 +12,9 @@ import {
   type Methods,
   type NodeSqlite,
   type Replicator,
-} from "./facade.js";
-import { Original, optionsReadBy, sqliteError } from "./original.js";
-import type { NodeStatement } from "./statement.js";
+} from "./facade.ts";
+import { Original, optionsReadBy, sqliteError } from "./original.ts";
+import type { NodeStatement } from "./statement.ts";
 
 const DEFAULT_BACKUP_PAGES = 100;
 const TYPE = Symbol.for("sqlite-type");

@@ -3,10 +3,10 @@
  * The running one decides every such case itself, on a database in memory.
  */
 
-import type { Parameters } from "../../sql/parameters.js";
-import type { SqlParam } from "../../values.js";
-import { resultNumberOf } from "../adapter/result-codes.js";
-import type { Methods, NodeSqlite, RealDatabase } from "./facade.js";
+import type { Parameters } from "../../sql/parameters.ts";
+import type { SqlParam } from "../../values.ts";
+import { resultNumberOf } from "../adapter/result-codes.ts";
+import type { Methods, NodeSqlite, RealDatabase } from "./facade.ts";
 
 export type Options = Record<string, unknown>;
 

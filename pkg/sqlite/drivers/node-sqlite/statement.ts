@@ -1,18 +1,18 @@
-import type { Parameters } from "../../sql/parameters.js";
-import type { SqlParam, SqlValue } from "../../values.js";
-import type { AdapterDatabase } from "../adapter/database.js";
-import type { Query, QueryRow } from "../adapter/query.js";
-import { planOf } from "../plan.js";
-import { expandedSql } from "../scratch.js";
-import { copyBytes } from "../values.js";
-import type { Implementation, Methods } from "./facade.js";
+import type { Parameters } from "../../sql/parameters.ts";
+import type { SqlParam, SqlValue } from "../../values.ts";
+import type { AdapterDatabase } from "../adapter/database.ts";
+import type { Query, QueryRow } from "../adapter/query.ts";
+import { planOf } from "../plan.ts";
+import { expandedSql } from "../scratch.ts";
+import { copyBytes } from "../values.ts";
+import type { Implementation, Methods } from "./facade.ts";
 import {
   invalidState,
   isPlainValue,
   type Original,
   SETTERS,
   type StatementOptions,
-} from "./original.js";
+} from "./original.ts";
 
 export interface StatementDeps extends Implementation {
   readonly database: AdapterDatabase;

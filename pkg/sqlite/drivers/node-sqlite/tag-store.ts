@@ -1,5 +1,5 @@
-import type { Methods } from "./facade.js";
-import type { NodeStatement } from "./statement.js";
+import type { Methods } from "./facade.ts";
+import type { NodeStatement } from "./statement.ts";
 
 export interface TagStoreDeps {
   readonly db: object;

@@ -1,16 +1,16 @@
-import { invariant } from "../../../base/index.js";
-import type { ConnectionResult, DirectProgress } from "../../api/connection.js";
-import type { PackedResult } from "../../format/command.js";
-import { lostResponse, lostTransaction } from "../../format/gate-protocol.js";
-import { toResult } from "../../session/results.js";
-import { classify, classifyWrite, countsChanges } from "../../sql/classify.js";
-import { findTableUse } from "../../sql/table-uses.js";
-import { hasWritingCall } from "../../sql/writing-call.js";
-import { checkParams, pack, parse, type SqlParams } from "../../values.js";
-import { decodeResponse, encodeRequest } from "../../writer/pipe/messages.js";
-import type { LocalReader } from "../local-reader.js";
-import type { Plan } from "../plan.js";
-import type { PipeClient } from "./pipe-client.js";
+import { invariant } from "../../../base/index.ts";
+import type { ConnectionResult, DirectProgress } from "../../api/connection.ts";
+import type { PackedResult } from "../../format/command.ts";
+import { lostResponse, lostTransaction } from "../../format/gate-protocol.ts";
+import { toResult } from "../../session/results.ts";
+import { classify, classifyWrite, countsChanges } from "../../sql/classify.ts";
+import { findTableUse } from "../../sql/table-uses.ts";
+import { hasWritingCall } from "../../sql/writing-call.ts";
+import { checkParams, pack, parse, type SqlParams } from "../../values.ts";
+import { decodeResponse, encodeRequest } from "../../writer/pipe/messages.ts";
+import type { LocalReader } from "../local-reader.ts";
+import type { Plan } from "../plan.ts";
+import type { PipeClient } from "./pipe-client.ts";
 
 /** The node checks the size of a longer statement. */
 const CHARS_MAX = 1024 * 1024;

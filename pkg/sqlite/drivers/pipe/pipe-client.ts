@@ -1,7 +1,7 @@
 import { closeSync, constants, openSync, readSync, writeSync } from "node:fs";
-import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
-import { codeOf } from "../../../runtime/node/system-error.js";
-import { NEWLINE, PIPE_BYTES, type PipeFiles } from "../../writer/pipe/messages.js";
+import { removeSpecialFile } from "../../../runtime/node/remove-special-file.ts";
+import { codeOf } from "../../../runtime/node/system-error.ts";
+import { NEWLINE, PIPE_BYTES, type PipeFiles } from "../../writer/pipe/messages.ts";
 
 /** In the application's thread: the end of a pipe that blocks. */
 export class PipeClient {

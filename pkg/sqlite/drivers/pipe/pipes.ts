@@ -1,13 +1,13 @@
 import { execFile } from "node:child_process";
 import { existsSync, mkdirSync, readdirSync } from "node:fs";
 import path from "node:path";
-import { messageOf } from "../../../base/message-of.js";
-import type { Logger, Random } from "../../../runtime/index.js";
-import { removeSpecialFile } from "../../../runtime/node/remove-special-file.js";
-import type { Remote } from "../../../threads/thread-calls.js";
-import { type PipeFiles, pipeFiles } from "../../writer/pipe/messages.js";
-import { type OnRequest, servePipe } from "../../writer/pipe/pipe-server.js";
-import type { pipeHandlers } from "../../writer/pipe/writer-pipes.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { Logger, Random } from "../../../runtime/index.ts";
+import { removeSpecialFile } from "../../../runtime/node/remove-special-file.ts";
+import type { Remote } from "../../../threads/thread-calls.ts";
+import { type PipeFiles, pipeFiles } from "../../writer/pipe/messages.ts";
+import { type OnRequest, servePipe } from "../../writer/pipe/pipe-server.ts";
+import type { pipeHandlers } from "../../writer/pipe/writer-pipes.ts";
 
 const MKFIFO_MS_MAX = 2_000;
 

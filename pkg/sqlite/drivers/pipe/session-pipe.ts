@@ -3,14 +3,14 @@
  * that only blocks on them can therefore send them through a pipe, and not through its link thread.
  */
 
-import { ReplicationError } from "../../../replication/errors.js";
-import { toFrame } from "../../format/frames.js";
-import { type Response, toFailure } from "../../remote/protocol.js";
-import { pack, parse, stringify, unpack } from "../../values.js";
-import type { OnRequest } from "../../writer/pipe/pipe-server.js";
-import { unknownOutcome } from "../errors.js";
-import { type DriverCall, NEW_STATE, type StatementOptions } from "../protocol.js";
-import type { PipeClient } from "./pipe-client.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { toFrame } from "../../format/frames.ts";
+import { type Response, toFailure } from "../../remote/protocol.ts";
+import { pack, parse, stringify, unpack } from "../../values.ts";
+import type { OnRequest } from "../../writer/pipe/pipe-server.ts";
+import { unknownOutcome } from "../errors.ts";
+import { type DriverCall, NEW_STATE, type StatementOptions } from "../protocol.ts";
+import type { PipeClient } from "./pipe-client.ts";
 
 type Message = readonly [needsResponse: boolean, ...DriverCall];
 

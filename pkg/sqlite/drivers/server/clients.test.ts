@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { VirtualTime } from "../../../../test/support/index.js";
-import { LocalClients } from "./clients.js";
+import { VirtualTime } from "../../../../test/support/index.ts";
+import { LocalClients } from "./clients.ts";
 
 function openClient() {
   const time = new VirtualTime();

@@ -1,15 +1,15 @@
-import { once } from "../../../base/index.js";
-import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.js";
-import { invalid } from "../../errors.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import { type Response, toFailure } from "../../remote/protocol.js";
-import type { LocalWriter } from "../../session/local-writer.js";
-import { DRIVER_LIMITS } from "../limits.js";
-import { type Hello, LAUNCH_VARIABLE } from "../link/frames.js";
-import type { Pipe, Pipes } from "../pipe/pipes.js";
-import { servePipeCalls } from "../pipe/session-pipe.js";
-import type { DriverCall, PipeTarget, SessionState } from "../protocol.js";
-import { DriverServer, type ServerDeps } from "./server.js";
+import { once } from "../../../base/index.ts";
+import type { Cancel, Random, RuntimeDeps } from "../../../runtime/index.ts";
+import { invalid } from "../../errors.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import { type Response, toFailure } from "../../remote/protocol.ts";
+import type { LocalWriter } from "../../session/local-writer.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
+import { type Hello, LAUNCH_VARIABLE } from "../link/frames.ts";
+import type { Pipe, Pipes } from "../pipe/pipes.ts";
+import { servePipeCalls } from "../pipe/session-pipe.ts";
+import type { DriverCall, PipeTarget, SessionState } from "../protocol.ts";
+import { DriverServer, type ServerDeps } from "./server.ts";
 
 /** One start of a command by `run`, with all its processes. */
 export interface Launch {

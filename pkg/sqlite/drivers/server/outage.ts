@@ -1,8 +1,8 @@
-import { isTransientCode, ReplicationError } from "../../../replication/errors.js";
-import { sqliteCodeOf } from "../../errors.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import { retry } from "../../session/retries.js";
-import { DRIVER_LIMITS } from "../limits.js";
+import { isTransientCode, ReplicationError } from "../../../replication/errors.ts";
+import { sqliteCodeOf } from "../../errors.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import { retry } from "../../session/retries.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
 
 /** Whether a call had no effect, and may succeed later. */
 export function isRefusal(error: unknown): error is Error {

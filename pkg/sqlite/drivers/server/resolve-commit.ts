@@ -1,8 +1,8 @@
-import type { ConnectionOptions } from "../../api/connection.js";
-import { ReplicatedConnection } from "../../session/connection.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import { unknownOutcome } from "../errors.js";
-import { acrossOutage } from "./outage.js";
+import type { ConnectionOptions } from "../../api/connection.ts";
+import { ReplicatedConnection } from "../../session/connection.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import { unknownOutcome } from "../errors.ts";
+import { acrossOutage } from "./outage.ts";
 
 /**
  * Finds out whether the commit that an earlier node sent under this request id has taken effect.

@@ -1,6 +1,6 @@
 import type { Socket } from "node:net";
-import { invalid } from "../../errors.js";
-import { type Response, toFailure } from "../../remote/protocol.js";
+import { invalid } from "../../errors.ts";
+import { type Response, toFailure } from "../../remote/protocol.ts";
 import {
   type ClientFrame,
   HELLO_ID,
@@ -9,8 +9,8 @@ import {
   readFrames,
   type Welcome,
   writeFrame,
-} from "../link/frames.js";
-import type { Client, LocalClients } from "./clients.js";
+} from "../link/frames.ts";
+import type { Client, LocalClients } from "./clients.ts";
 
 export interface SocketDeps extends Welcome {
   readonly clients: LocalClients;

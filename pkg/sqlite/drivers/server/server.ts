@@ -1,8 +1,8 @@
-import type { ConnectionOptions } from "../../api/connection.js";
-import { closedError } from "../../replica/thread.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import { whileApplying } from "../../session/retries.js";
-import type { Pipes } from "../pipe/pipes.js";
+import type { ConnectionOptions } from "../../api/connection.ts";
+import { closedError } from "../../replica/thread.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import { whileApplying } from "../../session/retries.ts";
+import type { Pipes } from "../pipe/pipes.ts";
 import type {
   DriverCalls,
   DriverPass,
@@ -10,10 +10,10 @@ import type {
   SavedSession,
   SessionResponse,
   SessionState,
-} from "../protocol.js";
-import { acrossOutage } from "./outage.js";
-import { DriverSession } from "./session.js";
-import { ThreadLock } from "./thread-lock.js";
+} from "../protocol.ts";
+import { acrossOutage } from "./outage.ts";
+import { DriverSession } from "./session.ts";
+import { ThreadLock } from "./thread-lock.ts";
 
 export interface ServerDeps {
   readonly connectionDeps: ConnectionDeps;

@@ -1,13 +1,13 @@
-import { invariant } from "../../../base/index.js";
-import { isLocalLevel, type ReadLevel } from "../../../replication/replicator.js";
-import type { Logger } from "../../../runtime/index.js";
-import type { SqliteNode } from "../../node/sqlite-node.js";
-import type { ReadStatus } from "../../remote/read-status.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import { DRIVER_LIMITS } from "../limits.js";
-import type { DriverPass, HandleOptions } from "../protocol.js";
-import { acrossOutage } from "./outage.js";
-import type { ServerDeps } from "./server.js";
+import { invariant } from "../../../base/index.ts";
+import { isLocalLevel, type ReadLevel } from "../../../replication/replicator.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import type { SqliteNode } from "../../node/sqlite-node.ts";
+import type { ReadStatus } from "../../remote/read-status.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
+import type { DriverPass, HandleOptions } from "../protocol.ts";
+import { acrossOutage } from "./outage.ts";
+import type { ServerDeps } from "./server.ts";
 
 interface ServiceDeps {
   readonly node: SqliteNode;

@@ -1,26 +1,26 @@
-import { isDiskRefusal } from "../../../replication/core/disk-conditions.js";
-import type { ConnectionOptions, ConnectionResult } from "../../api/connection.js";
-import { fromRejection, sqliteCodeOf } from "../../errors.js";
-import { lostTransaction } from "../../format/gate-protocol.js";
-import { toFailure } from "../../remote/protocol.js";
-import { ReplicatedConnection } from "../../session/connection.js";
-import { parseControl } from "../../session/control.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import { NO_RESULT } from "../../session/results.js";
-import { classify } from "../../sql/classify.js";
-import type { SqlParams } from "../../values.js";
-import { unknownOutcome } from "../errors.js";
-import { DRIVER_LIMITS } from "../limits.js";
+import { isDiskRefusal } from "../../../replication/core/disk-conditions.ts";
+import type { ConnectionOptions, ConnectionResult } from "../../api/connection.ts";
+import { fromRejection, sqliteCodeOf } from "../../errors.ts";
+import { lostTransaction } from "../../format/gate-protocol.ts";
+import { toFailure } from "../../remote/protocol.ts";
+import { ReplicatedConnection } from "../../session/connection.ts";
+import { parseControl } from "../../session/control.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import { NO_RESULT } from "../../session/results.ts";
+import { classify } from "../../sql/classify.ts";
+import type { SqlParams } from "../../values.ts";
+import { unknownOutcome } from "../errors.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
 import type {
   HandleOptions,
   SavedSession,
   SessionResponse,
   SessionState,
   StatementOptions,
-} from "../protocol.js";
-import { acrossOutage, isRefusal } from "./outage.js";
-import { hasCommitted } from "./resolve-commit.js";
-import type { LockHolder, ThreadLock } from "./thread-lock.js";
+} from "../protocol.ts";
+import { acrossOutage, isRefusal } from "./outage.ts";
+import { hasCommitted } from "./resolve-commit.ts";
+import type { LockHolder, ThreadLock } from "./thread-lock.ts";
 
 /** In the node's thread: the connection of one handle, which sends one call at a time. */
 export class DriverSession implements LockHolder {

@@ -1,7 +1,7 @@
-import type { RuntimeDeps } from "../../../runtime/index.js";
-import { SqliteError } from "../../errors.js";
-import { yieldWaitMs } from "../../format/gate-protocol.js";
-import { DRIVER_LIMITS } from "../limits.js";
+import type { RuntimeDeps } from "../../../runtime/index.ts";
+import { SqliteError } from "../../errors.ts";
+import { yieldWaitMs } from "../../format/gate-protocol.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
 
 export interface LockHolder {
   /**

@@ -1,12 +1,12 @@
 import { EventEmitter } from "node:events";
-import { notReplicable } from "../../errors.js";
-import { withConnection } from "../../file/connection.js";
-import { backUp, checkDestination, restoreRefused } from "../copies.js";
-import type { Steps } from "../protocol.js";
-import { type Callback, fail, misuse, optionalCallback, toDriverError } from "./callbacks.js";
-import { CONSTANTS } from "./constants.js";
-import { type Handle, handleOf } from "./handle.js";
-import type { Report } from "./scheduler.js";
+import { notReplicable } from "../../errors.ts";
+import { withConnection } from "../../file/connection.ts";
+import { backUp, checkDestination, restoreRefused } from "../copies.ts";
+import type { Steps } from "../protocol.ts";
+import { type Callback, fail, misuse, optionalCallback, toDriverError } from "./callbacks.ts";
+import { CONSTANTS } from "./constants.ts";
+import { type Handle, handleOf } from "./handle.ts";
+import type { Report } from "./scheduler.ts";
 
 /** The `Backup` of the package `sqlite3`. Steps only count pages, and the last one copies a snapshot. */
 export class Backup extends EventEmitter {

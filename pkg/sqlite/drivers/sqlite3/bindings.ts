@@ -1,10 +1,10 @@
 /** Binds arguments as the package `sqlite3` does. */
 
 import { types } from "node:util";
-import { SqliteError } from "../../errors.js";
-import type { Parameters } from "../../sql/parameters.js";
-import type { SqlParam } from "../../values.js";
-import { copyBytes } from "../values.js";
+import { SqliteError } from "../../errors.ts";
+import type { Parameters } from "../../sql/parameters.ts";
+import type { SqlParam } from "../../values.ts";
+import { copyBytes } from "../values.ts";
 
 /** Values by the number or the full name of their parameter. An undefined one is skipped. */
 export type Bindings = readonly (readonly [number | string, SqlParam])[];

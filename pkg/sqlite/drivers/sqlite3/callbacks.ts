@@ -1,8 +1,8 @@
 import { AsyncResource } from "node:async_hooks";
 import type { EventEmitter } from "node:events";
-import { SqliteError } from "../../errors.js";
-import { failureOf } from "../errors.js";
-import { RESULT_CODES } from "./constants.js";
+import { SqliteError } from "../../errors.ts";
+import { failureOf } from "../errors.ts";
+import { RESULT_CODES } from "./constants.ts";
 
 export type Callback = (this: unknown, ...args: unknown[]) => void;
 

@@ -1,20 +1,21 @@
 import type { EventEmitter } from "node:events";
-import { invariant } from "../../../base/index.js";
-import { systemClock, systemTimers } from "../../../runtime/node/time.js";
-import type { Statement } from "../../file/connection.js";
-import type { Row, SqlParam } from "../../values.js";
-import type { DriverConnection } from "../connection.js";
-import type { Steps } from "../protocol.js";
-import { expandedSql } from "../scratch.js";
-import { nativeArguments, objectsOf } from "../values.js";
-import { isRewritten, originalName, type Prepared } from "./quoted-strings.js";
-import { Scheduler } from "./scheduler.js";
+import { invariant } from "../../../base/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import type { Statement } from "../../file/connection.ts";
+import type { Row, SqlParam } from "../../values.ts";
+import type { DriverConnection } from "../connection.ts";
+import type { Steps } from "../protocol.ts";
+import { expandedSql } from "../scratch.ts";
+import { nativeArguments, objectsOf } from "../values.ts";
+import { isRewritten, originalName, type Prepared } from "./quoted-strings.ts";
+import { Scheduler } from "./scheduler.ts";
 
 /** The property of a database that holds its `Handle`. */
 export const HANDLE = Symbol("replicated database");
 
 /** The state that a database shares with its statements and backups. */
 export class Handle {
+  readonly database: EventEmitter;
   readonly scheduler = new Scheduler();
   /** The statements and backups that prevent `close()`. */
   unfinished = 0;
@@ -23,7 +24,9 @@ export class Handle {
   isClosing = false;
   opened: DriverConnection | undefined;
 
-  constructor(readonly database: EventEmitter) {}
+  constructor(database: EventEmitter) {
+    this.database = database;
+  }
 
   get connection(): DriverConnection {
     invariant(this.opened !== undefined, "no call is admitted before the database is open");

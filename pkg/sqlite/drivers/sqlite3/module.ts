@@ -1,15 +1,15 @@
 import type { EventEmitter } from "node:events";
 import path from "node:path";
 import { inspect } from "node:util";
-import { nextTick } from "../../../runtime/node/time.js";
-import type { DriverNode, NodeOf } from "../node.js";
-import { scratch } from "../scratch.js";
-import { Backup } from "./backup.js";
-import type { Callback } from "./callbacks.js";
-import { CONSTANTS } from "./constants.js";
-import { ReplicatedDatabase } from "./database.js";
-import { HANDLE } from "./handle.js";
-import { Statement } from "./statement.js";
+import { nextTick } from "../../../runtime/node/time.ts";
+import type { DriverNode, NodeOf } from "../node.ts";
+import { scratch } from "../scratch.ts";
+import { Backup } from "./backup.ts";
+import type { Callback } from "./callbacks.ts";
+import { CONSTANTS } from "./constants.ts";
+import { ReplicatedDatabase } from "./database.ts";
+import { HANDLE } from "./handle.ts";
+import { Statement } from "./statement.ts";
 
 type Class = new (...args: unknown[]) => EventEmitter & { readonly open?: boolean };
 type ClassName = "Database" | "Statement" | "Backup";

@@ -3,14 +3,14 @@
  * The node's SQLite rejects it, so it is rewritten. SQLite's own errors decide which ones are strings.
  */
 
-import { withoutConversions } from "../../sql/blob-patterns.js";
-import { type Token, tokenize } from "../../sql/tokens.js";
-import { withBlobsAsText } from "../blob-patterns.js";
-import type { Compiled, DriverConnection } from "../connection.js";
-import { DRIVER_LIMITS } from "../limits.js";
-import { type Plan, planOf } from "../plan.js";
-import type { Steps } from "../protocol.js";
-import { scratch } from "../scratch.js";
+import { withoutConversions } from "../../sql/blob-patterns.ts";
+import { type Token, tokenize } from "../../sql/tokens.ts";
+import { withBlobsAsText } from "../blob-patterns.ts";
+import type { Compiled, DriverConnection } from "../connection.ts";
+import { DRIVER_LIMITS } from "../limits.ts";
+import { type Plan, planOf } from "../plan.ts";
+import type { Steps } from "../protocol.ts";
+import { scratch } from "../scratch.ts";
 
 const UNRESOLVED = /^no such column: "(.*)" - should this be a string literal in single-quotes\?$/s;
 

@@ -1,5 +1,5 @@
-import { systemTimers } from "../../../runtime/node/time.js";
-import { misuse } from "./callbacks.js";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { misuse } from "./callbacks.ts";
 
 /** Calls the application's callback. */
 export type Report = (() => void) | undefined;

@@ -1,12 +1,12 @@
 import { EventEmitter } from "node:events";
-import type { ReplicationError } from "../../../replication/errors.js";
-import type { Row, SqlParam } from "../../values.js";
-import { firstStatement } from "../plan.js";
-import { type Bindings, bindingsOf, bindTo } from "./bindings.js";
-import { type Callback, fail, misuse, optionalCallback, takeCallback } from "./callbacks.js";
-import { type Handle, handleOf } from "./handle.js";
-import { type Prepared, prepare } from "./quoted-strings.js";
-import type { Report } from "./scheduler.js";
+import type { ReplicationError } from "../../../replication/errors.ts";
+import type { Row, SqlParam } from "../../values.ts";
+import { firstStatement } from "../plan.ts";
+import { type Bindings, bindingsOf, bindTo } from "./bindings.ts";
+import { type Callback, fail, misuse, optionalCallback, takeCallback } from "./callbacks.ts";
+import { type Handle, handleOf } from "./handle.ts";
+import { type Prepared, prepare } from "./quoted-strings.ts";
+import type { Report } from "./scheduler.ts";
 
 type Query = (wanted: "first" | "all") => Promise<Row[]>;
 

@@ -8,8 +8,8 @@ import {
   refusal,
   STALE_ENTRY,
   SteppedGate,
-} from "../../../../test/support/sqlite/stepped-gate.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+} from "../../../../test/support/sqlite/stepped-gate.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 
 const { groupWritesMax, groupBytesMax, gatheredWritesMin } = SQLITE_LIMITS;
 const names = (count: number): string[] => Array.from({ length: count }, (_, at) => `w${at}`);

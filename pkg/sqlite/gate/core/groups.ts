@@ -1,19 +1,19 @@
 /** SQLite cannot commit a part of a transaction, so the next group forms while one is in flight. */
 
-import { invariant } from "../../../base/index.js";
-import { decodeEnvelope } from "../../../replication/command-envelope.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { WriteResult } from "../../../replication/mode/tickets.js";
-import type { GatedWrite } from "../../../replication/mode/write-gate.js";
-import { NOT_EXECUTED, STALE, withoutEffect } from "../../format/execution.js";
+import { invariant } from "../../../base/index.ts";
+import { decodeEnvelope } from "../../../replication/command-envelope.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { WriteResult } from "../../../replication/mode/tickets.ts";
+import type { GatedWrite } from "../../../replication/mode/write-gate.ts";
+import { NOT_EXECUTED, STALE, withoutEffect } from "../../format/execution.ts";
 import {
   lockWaitMs,
   lostTransaction,
   notLeading,
   type WriteClaim,
-} from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import type { ExecutedGroup, Flight, GateStep, Queued, WriterPhase } from "./state.js";
+} from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import type { ExecutedGroup, Flight, GateStep, Queued, WriterPhase } from "./state.ts";
 
 export function toQueued(
   { state, nowMs, options }: GateStep,

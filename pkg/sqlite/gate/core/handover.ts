@@ -1,9 +1,9 @@
 /** WG-9: a planned change of leader grants no lock, and waits for the transaction that has it. */
 
-import { HANDOVER_WAIT_MS } from "../../../replication/mode/write-gate.js";
-import { notLeading } from "../../format/gate-protocol.js";
-import { refuseWaiter } from "./lock.js";
-import type { GateStep } from "./state.js";
+import { HANDOVER_WAIT_MS } from "../../../replication/mode/write-gate.ts";
+import { notLeading } from "../../format/gate-protocol.ts";
+import { refuseWaiter } from "./lock.ts";
+import type { GateStep } from "./state.ts";
 
 export function planHandover({ state, nowMs }: GateStep, ticket: number): void {
   state.handovers.set(ticket, nowMs + HANDOVER_WAIT_MS);

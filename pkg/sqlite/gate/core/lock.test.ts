@@ -9,10 +9,10 @@ import {
   locked,
   marker,
   SteppedGate,
-} from "../../../../test/support/sqlite/stepped-gate.js";
-import type { NodeId } from "../../../base/index.js";
-import { FULL_SUFFIX } from "../../../replication/verification/wire.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+} from "../../../../test/support/sqlite/stepped-gate.ts";
+import type { NodeId } from "../../../base/index.ts";
+import { FULL_SUFFIX } from "../../../replication/verification/wire.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 
 const { idleMs, silentMs } = SQLITE_LIMITS;
 const COMMIT = command("commit", { transaction: "tx", waitMs: 100 });

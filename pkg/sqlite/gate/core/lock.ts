@@ -1,8 +1,8 @@
 /** The lock of the one interactive transaction that may write. It exists only on the leader. */
 
-import { invariant } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { decodeMarker, FULL_SUFFIX } from "../../../replication/verification/wire.js";
+import { invariant } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { decodeMarker, FULL_SUFFIX } from "../../../replication/verification/wire.ts";
 import {
   type BeginRequest,
   type LockStatus,
@@ -12,10 +12,10 @@ import {
   notLeading,
   type StatementRequest,
   yieldWaitMs,
-} from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import { isCommand, isLogApplied, refuse } from "./groups.js";
-import type { GateStep, Holder, Queued, Waiter } from "./state.js";
+} from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import { isCommand, isLogApplied, refuse } from "./groups.ts";
+import type { GateStep, Holder, Queued, Waiter } from "./state.ts";
 
 /** Grants the lock to the oldest waiter. */
 export function grant(step: GateStep): void {

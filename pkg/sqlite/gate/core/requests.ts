@@ -1,16 +1,16 @@
 /** The requests that connections send to the gate beside the log. */
 
-import type { JsonValue } from "../../../base/index.js";
+import type { JsonValue } from "../../../base/index.ts";
 import {
   lockedError,
   lostTransaction,
   notLeading,
   type WriteClaim,
-} from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import { lockStatus, markActive, markWritten, mustYield, rollBack, serve } from "./lock.js";
-import { leads } from "./rules.js";
-import type { GateInput, GateStep, Queued, Waiter } from "./state.js";
+} from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import { lockStatus, markActive, markWritten, mustYield, rollBack, serve } from "./lock.ts";
+import { leads } from "./rules.ts";
+import type { GateInput, GateStep, Queued, Waiter } from "./state.ts";
 
 /** @returns undefined if a later step responds */
 export function onRequest(

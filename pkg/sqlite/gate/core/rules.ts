@@ -1,6 +1,6 @@
 /** The gate's safety decisions. Simulations replace each with a bug, which they must detect. */
 
-import type { CoreView } from "../../../replication/core/effects.js";
+import type { CoreView } from "../../../replication/core/effects.ts";
 
 type Ordered = { readonly sequence: number };
 

@@ -7,8 +7,8 @@ import {
   locked,
   refusal,
   SteppedGate,
-} from "../../../../test/support/sqlite/stepped-gate.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+} from "../../../../test/support/sqlite/stepped-gate.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 
 const ABANDONED = ["stalled", "discard", "a: CONFLICT"];
 

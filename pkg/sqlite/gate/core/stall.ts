@@ -1,11 +1,11 @@
 /** A statement cannot be interrupted, and a slow one cannot be told from an endless one. */
 
-import { decodeEnvelope } from "../../../replication/command-envelope.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import { appendUnexecuted, isCommand, refuse, refuseLater } from "./groups.js";
-import { discard } from "./lock.js";
-import type { GateStep, Queued, WriterPhase } from "./state.js";
+import { decodeEnvelope } from "../../../replication/command-envelope.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import { appendUnexecuted, isCommand, refuse, refuseLater } from "./groups.ts";
+import { discard } from "./lock.ts";
+import type { GateStep, Queued, WriterPhase } from "./state.ts";
 
 export function detectStall(step: GateStep): void {
   const { state, effects, nowMs, options, runningStatement: id } = step;

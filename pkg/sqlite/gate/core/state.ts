@@ -8,17 +8,17 @@
  * own node. All of this work ends with the leader's term.
  */
 
-import type { JsonValue, NodeId } from "../../../base/index.js";
-import type { CoreView } from "../../../replication/core/effects.js";
-import type { WriteResult } from "../../../replication/mode/tickets.js";
-import type { GatedWrite } from "../../../replication/mode/write-gate.js";
+import type { JsonValue, NodeId } from "../../../base/index.ts";
+import type { CoreView } from "../../../replication/core/effects.ts";
+import type { WriteResult } from "../../../replication/mode/tickets.ts";
+import type { GatedWrite } from "../../../replication/mode/write-gate.ts";
 import type {
   BeginRequest,
   GateRequest,
   StatementRequest,
   WriteClaim,
-} from "../../format/gate-protocol.js";
-import type { GateRules } from "./rules.js";
+} from "../../format/gate-protocol.ts";
+import type { GateRules } from "./rules.ts";
 
 export interface Queued extends WriteClaim {
   readonly write: GatedWrite;

@@ -6,10 +6,10 @@ import {
   locked,
   marker,
   SteppedGate,
-} from "../../../../test/support/sqlite/stepped-gate.js";
-import { decodeEnvelope } from "../../../replication/command-envelope.js";
-import { EXECUTED_COMMAND } from "../../format/execution.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+} from "../../../../test/support/sqlite/stepped-gate.ts";
+import { decodeEnvelope } from "../../../replication/command-envelope.ts";
+import { EXECUTED_COMMAND } from "../../format/execution.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 
 const { drainLockMs, slowStatementMs } = SQLITE_LIMITS;
 const FOLLOWER = { isLeader: false, role: "follower" } as const;

@@ -1,9 +1,9 @@
-import { invariant } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { isFenced } from "../../../replication/mode/term-fence.js";
-import type { GatedWrite } from "../../../replication/mode/write-gate.js";
-import { notLeading } from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+import { invariant } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { isFenced } from "../../../replication/mode/term-fence.ts";
+import type { GatedWrite } from "../../../replication/mode/write-gate.ts";
+import { notLeading } from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 import {
   appendUnexecuted,
   execute,
@@ -14,13 +14,13 @@ import {
   retireFlights,
   takeGroup,
   toQueued,
-} from "./groups.js";
-import { advanceHandovers, planHandover } from "./handover.js";
-import { discard, expire, grant, markActive, passesLock, refuseWaiter } from "./lock.js";
-import { onRequest } from "./requests.js";
-import { leads } from "./rules.js";
-import { abandonCall, clearStall, detectStall, failCall, toleratesStall } from "./stall.js";
-import { type GateInput, type GateStep, IDLE, isIdle, type TimerName } from "./state.js";
+} from "./groups.ts";
+import { advanceHandovers, planHandover } from "./handover.ts";
+import { discard, expire, grant, markActive, passesLock, refuseWaiter } from "./lock.ts";
+import { onRequest } from "./requests.ts";
+import { leads } from "./rules.ts";
+import { abandonCall, clearStall, detectStall, failCall, toleratesStall } from "./stall.ts";
+import { type GateInput, type GateStep, IDLE, isIdle, type TimerName } from "./state.ts";
 
 const LOCK_CHECK_MS = 50;
 

@@ -1,14 +1,14 @@
-import type { Awaitable } from "../../../base/index.js";
-import type { MemberCalls } from "../../../replication/client/member-calls.js";
-import { fromRejection } from "../../errors.js";
-import type { PackedResult } from "../../format/command.js";
-import { lostTransaction } from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import type { BorrowedReader, Pinned, Readers } from "../../session/readers.js";
-import type { StatementInfo } from "../../sql/classify.js";
-import { parse, type SqlParams, stringify } from "../../values.js";
-import type { Session } from "../../writer/executor.js";
-import { READ, RELEASE, type ReadCall, type ReadResponse } from "./protocol.js";
+import type { Awaitable } from "../../../base/index.ts";
+import type { MemberCalls } from "../../../replication/client/member-calls.ts";
+import { fromRejection } from "../../errors.ts";
+import type { PackedResult } from "../../format/command.ts";
+import { lostTransaction } from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import type { BorrowedReader, Pinned, Readers } from "../../session/readers.ts";
+import type { StatementInfo } from "../../sql/classify.ts";
+import { parse, type SqlParams, stringify } from "../../values.ts";
+import type { Session } from "../../writer/executor.ts";
+import { READ, RELEASE, type ReadCall, type ReadResponse } from "./protocol.ts";
 
 interface LeaderReaderDeps {
   readonly id: string;

@@ -1,6 +1,6 @@
 /** The requests with which a follower reads on its leader. They are a peer format. */
 
-import type { Rejection } from "../../errors.js";
+import type { Rejection } from "../../errors.ts";
 
 export const READ = "sqlite read";
 export const RELEASE = "sqlite release reader";

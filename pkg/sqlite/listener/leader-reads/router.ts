@@ -1,13 +1,13 @@
-import type { AnyReplicator } from "../../../replication/client/index.js";
-import type { StateReadOptions } from "../../../replication/replicator.js";
-import { ownTransitions, TRANSITIONS } from "../../file/time-zone.js";
-import type { PackedResult } from "../../format/command.js";
-import type { ConnectionDeps } from "../../session/deps.js";
-import type { Readers } from "../../session/readers.js";
-import { whileApplying } from "../../session/retries.js";
-import { parse, stringify } from "../../values.js";
-import { LeaderReader } from "./leader-reader.js";
-import { READ, type ReadResponse } from "./protocol.js";
+import type { AnyReplicator } from "../../../replication/client/index.ts";
+import type { StateReadOptions } from "../../../replication/replicator.ts";
+import { ownTransitions, TRANSITIONS } from "../../file/time-zone.ts";
+import type { PackedResult } from "../../format/command.ts";
+import type { ConnectionDeps } from "../../session/deps.ts";
+import type { Readers } from "../../session/readers.ts";
+import { whileApplying } from "../../session/retries.ts";
+import { parse, stringify } from "../../values.ts";
+import { LeaderReader } from "./leader-reader.ts";
+import { READ, type ReadResponse } from "./protocol.ts";
 
 const STALLED_MS = 100;
 

@@ -1,13 +1,13 @@
-import type { MemberCalls } from "../../../replication/client/member-calls.js";
-import type { Cancel, Timers } from "../../../runtime/index.js";
-import { sqliteCodeOf, toRejection } from "../../errors.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import type { BorrowedReader, Readers } from "../../session/readers.js";
-import { classify } from "../../sql/classify.js";
-import { parse, type SqlParams, stringify } from "../../values.js";
-import type { Session } from "../../writer/executor.js";
-import { isSmallResult } from "../reader-process/read-profile.js";
-import { READ, RELEASE, type ReadRequest, type ReadResponse } from "./protocol.js";
+import type { MemberCalls } from "../../../replication/client/member-calls.ts";
+import type { Cancel, Timers } from "../../../runtime/index.ts";
+import { sqliteCodeOf, toRejection } from "../../errors.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import type { BorrowedReader, Readers } from "../../session/readers.ts";
+import { classify } from "../../sql/classify.ts";
+import { parse, type SqlParams, stringify } from "../../values.ts";
+import type { Session } from "../../writer/executor.ts";
+import { isSmallResult } from "../reader-process/read-profile.ts";
+import { READ, RELEASE, type ReadRequest, type ReadResponse } from "./protocol.ts";
 
 /** The sender reads a larger result from its own file. */
 const RESULT_BYTES_MAX = 4 * 1024 * 1024;

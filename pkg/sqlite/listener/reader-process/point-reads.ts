@@ -1,12 +1,12 @@
 /** Point reads: statements whose program has no loop and calls no function, and so cannot run long. */
 
-import { type Connection, type Statement, selectColumn } from "../../file/connection.js";
-import type { PackedResult } from "../../format/command.js";
-import { PooledReader } from "../../session/reader-pool.js";
-import type { ResultRoom } from "../../session/result-room.js";
-import type { StatementInfo } from "../../sql/classify.js";
-import type { SqlParams } from "../../values.js";
-import type { Session } from "../../writer/executor.js";
+import { type Connection, type Statement, selectColumn } from "../../file/connection.ts";
+import type { PackedResult } from "../../format/command.ts";
+import { PooledReader } from "../../session/reader-pool.ts";
+import type { ResultRoom } from "../../session/result-room.ts";
+import type { StatementInfo } from "../../sql/classify.ts";
+import type { SqlParams } from "../../values.ts";
+import type { Session } from "../../writer/executor.ts";
 
 /** None of these advances a cursor, calls a subroutine, or builds a string. */
 const POINT_OPCODES = new Set(

@@ -1,7 +1,7 @@
-import type { Rejection } from "../../errors.js";
-import type { ResultRoom } from "../../session/result-room.js";
-import type { SqlParams } from "../../values.js";
-import type { Session } from "../../writer/executor.js";
+import type { Rejection } from "../../errors.ts";
+import type { ResultRoom } from "../../session/result-room.ts";
+import type { SqlParams } from "../../values.ts";
+import type { Session } from "../../writer/executor.ts";
 
 /** `id` names a read transaction. A request with an id that was not pinned runs by itself. */
 export type ReadRequest = { readonly id: number } & (

@@ -1,5 +1,5 @@
-import type { PackedResult } from "../../format/command.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+import type { PackedResult } from "../../format/command.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 
 /** A new index can turn a statement into a point read. */
 const RECLASSIFY_RUNS = 1_000;

@@ -1,12 +1,12 @@
 import { type ChildProcess, fork } from "node:child_process";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Clock } from "../../../runtime/index.js";
-import { processPort } from "../../../threads/process-port.js";
-import { connectCalls, type Remote } from "../../../threads/thread-calls.js";
-import { fromRejection } from "../../errors.js";
-import type { ResultRoom } from "../../session/result-room.js";
-import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.js";
-import type { ReadProfile } from "./read-profile.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Clock } from "../../../runtime/index.ts";
+import { processPort } from "../../../threads/process-port.ts";
+import { connectCalls, type Remote } from "../../../threads/thread-calls.ts";
+import { fromRejection } from "../../errors.ts";
+import type { ResultRoom } from "../../session/result-room.ts";
+import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.ts";
+import type { ReadProfile } from "./read-profile.ts";
 
 export interface Query {
   readonly request: ReadRequest;

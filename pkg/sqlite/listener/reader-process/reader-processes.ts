@@ -1,29 +1,29 @@
-import { messageOf } from "../../../base/message-of.js";
-import type { Cancel, Timers } from "../../../runtime/index.js";
-import { SqliteError } from "../../errors.js";
-import type { PackedResult } from "../../format/command.js";
-import { lostTransaction } from "../../format/gate-protocol.js";
-import { SQLITE_LIMITS } from "../../limits.js";
+import { messageOf } from "../../../base/message-of.ts";
+import type { Cancel, Timers } from "../../../runtime/index.ts";
+import { SqliteError } from "../../errors.ts";
+import type { PackedResult } from "../../format/command.ts";
+import { lostTransaction } from "../../format/gate-protocol.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
 import {
   type BorrowedReader,
   checkReaderCount,
   FILE_CLOSED,
   type Readers,
-} from "../../session/readers.js";
-import type { ResultRoom } from "../../session/result-room.js";
-import type { StatementInfo } from "../../sql/classify.js";
-import { StatementCache } from "../../sql/statement-cache.js";
-import type { SqlParams } from "../../values.js";
-import type { Session } from "../../writer/executor.js";
-import { PointReader } from "./point-reads.js";
-import type { ReadRequest } from "./protocol.js";
-import { isSmallResult, ReadProfile } from "./read-profile.js";
+} from "../../session/readers.ts";
+import type { ResultRoom } from "../../session/result-room.ts";
+import type { StatementInfo } from "../../sql/classify.ts";
+import { StatementCache } from "../../sql/statement-cache.ts";
+import type { SqlParams } from "../../values.ts";
+import type { Session } from "../../writer/executor.ts";
+import { PointReader } from "./point-reads.ts";
+import type { ReadRequest } from "./protocol.ts";
+import { isSmallResult, ReadProfile } from "./read-profile.ts";
 import {
   processFailed,
   type Query,
   ReaderProcess,
   type ReaderProcessDeps,
-} from "./reader-process.js";
+} from "./reader-process.ts";
 
 const { readerProcessesMax, slowQueryMs, abandonedQueryMs, contendedQueryMs, idleMs } =
   SQLITE_LIMITS;

@@ -1,20 +1,20 @@
 /** The program of a reader process. Its arguments are the database file and the node's pid. */
 
 import { isMainThread, Worker } from "node:worker_threads";
-import { messageOf } from "../../../base/message-of.js";
-import { collectThisThread } from "../../../runtime/node/garbage-collection.js";
-import { systemClock, systemTimers } from "../../../runtime/node/time.js";
-import { trimAllocator } from "../../../runtime/node/trim-allocator.js";
-import { processPort } from "../../../threads/process-port.js";
-import { sendProgress, serveCalls } from "../../../threads/thread-calls.js";
-import { toRejection } from "../../errors.js";
-import { SQLITE_LIMITS } from "../../limits.js";
-import { type PooledReader, ReaderPool } from "../../session/reader-pool.js";
-import type { ResultRoom } from "../../session/result-room.js";
-import { classify } from "../../sql/classify.js";
-import { pointReadVersion } from "./point-reads.js";
-import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.js";
-import { isSmallResult } from "./read-profile.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { collectThisThread } from "../../../runtime/node/garbage-collection.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import { trimAllocator } from "../../../runtime/node/trim-allocator.ts";
+import { processPort } from "../../../threads/process-port.ts";
+import { sendProgress, serveCalls } from "../../../threads/thread-calls.ts";
+import { toRejection } from "../../errors.ts";
+import { SQLITE_LIMITS } from "../../limits.ts";
+import { type PooledReader, ReaderPool } from "../../session/reader-pool.ts";
+import type { ResultRoom } from "../../session/result-room.ts";
+import { classify } from "../../sql/classify.ts";
+import { pointReadVersion } from "./point-reads.ts";
+import type { ReaderCalls, ReadRequest, ReadResponse } from "./protocol.ts";
+import { isSmallResult } from "./read-profile.ts";
 
 const GARBAGE_BYTES_MAX = 24 * 1024 * 1024;
 const BATCH_MS_MAX = 5;

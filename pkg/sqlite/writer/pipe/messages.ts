@@ -4,8 +4,8 @@
  */
 
 import path from "node:path";
-import { toFrame } from "../../format/frames.js";
-import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.js";
+import { toFrame } from "../../format/frames.ts";
+import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.ts";
 
 export const NEWLINE = 0x0a;
 const TAB = 0x09;

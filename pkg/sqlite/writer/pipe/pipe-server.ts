@@ -1,7 +1,7 @@
 import { constants, openSync } from "node:fs";
 import { Socket } from "node:net";
-import { splitFrames } from "../../format/frames.js";
-import type { PipeFiles } from "./messages.js";
+import { splitFrames } from "../../format/frames.ts";
+import type { PipeFiles } from "./messages.ts";
 
 /** Neither end ever blocks, so a client that is suspended or has died cannot hold its server up. */
 const FLAGS = constants.O_RDWR | constants.O_NONBLOCK;

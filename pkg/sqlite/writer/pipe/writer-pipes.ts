@@ -1,6 +1,6 @@
-import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.js";
-import { decodeRequest, encodeResponse, type PipeFiles } from "./messages.js";
-import { servePipe } from "./pipe-server.js";
+import type { LocalStatement, StatementResponse } from "../../format/gate-protocol.ts";
+import { decodeRequest, encodeResponse, type PipeFiles } from "./messages.ts";
+import { servePipe } from "./pipe-server.ts";
 
 /** In the writer's thread: serves the statements that arrive on the pipes of the application's threads. */
 export function pipeHandlers(run: (request: LocalStatement) => StatementResponse) {

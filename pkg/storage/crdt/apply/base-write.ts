@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../../base/index.js";
-import type { GraphView } from "../../graph/write-set.js";
-import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "../merge/entity.js";
-import type { HlcTimestamp } from "../merge/hlc.js";
-import type { Register, Version } from "../merge/register.js";
-import { edgeImage, nodeImage } from "./images.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { GraphView } from "../../graph/write-set.ts";
+import { type Entity, emptyEntity, isEdgeKey, isNodeKey } from "../merge/entity.ts";
+import type { HlcTimestamp } from "../merge/hlc.ts";
+import type { Register, Version } from "../merge/register.ts";
+import { edgeImage, nodeImage } from "./images.ts";
 
 /**
  * A synthetic write that stands for all data that existed before the region was bootstrapped for

@@ -1,14 +1,14 @@
-import { contentHash } from "../../canonical.js";
-import type { Operation } from "../../graph/graph.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import type { IntentWrite } from "../merge/change.js";
-import { LABEL_CLAIM, PROPERTY_CLAIM } from "../merge/claims.js";
-import { isEdgeKey } from "../merge/entity.js";
-import { CLAIM, EDGES_CLAIM, VERSION_CLAIM } from "../merge/intents.js";
-import { vectorPairs } from "../merge/version-vector.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import type { Session } from "./materialize.js";
-import type { TestedKeys } from "./preconditions.js";
+import { contentHash } from "../../canonical.ts";
+import type { Operation } from "../../graph/graph.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
+import type { IntentWrite } from "../merge/change.ts";
+import { LABEL_CLAIM, PROPERTY_CLAIM } from "../merge/claims.ts";
+import { isEdgeKey } from "../merge/entity.ts";
+import { CLAIM, EDGES_CLAIM, VERSION_CLAIM } from "../merge/intents.ts";
+import { vectorPairs } from "../merge/version-vector.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import type { Session } from "./materialize.ts";
+import type { TestedKeys } from "./preconditions.ts";
 
 /** A larger command does not name its other writes, which every deletion would have to repeat. */
 const NAMED_WRITES_MAX = 16;

@@ -1,13 +1,13 @@
-import type { JsonValue } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import { STORAGE_LIMITS } from "../../limits.js";
-import { encodeChange } from "../codec/change-codec.js";
-import type { Region } from "../codec/region-record.js";
-import type { Change } from "../merge/change.js";
-import type { VersionVector } from "../merge/version-vector.js";
-import type { PageWrite } from "../store/staged-pages.js";
-import type { Session } from "./materialize.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
+import { STORAGE_LIMITS } from "../../limits.ts";
+import { encodeChange } from "../codec/change-codec.ts";
+import type { Region } from "../codec/region-record.ts";
+import type { Change } from "../merge/change.ts";
+import type { VersionVector } from "../merge/version-vector.ts";
+import type { PageWrite } from "../store/staged-pages.ts";
+import type { Session } from "./materialize.ts";
 
 /** An applied change with the JSON that is sent to other regions. */
 export interface EncodedChange {

@@ -3,14 +3,14 @@
  * whereas those of `entity-writes.ts` hold only the difference that it made.
  */
 
-import type { Operation } from "../../graph/graph.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import { type Entity, endpointsOf, isDetached, isEdgeKey, isNodeKey } from "../merge/entity.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import { toUpdate } from "./entity-update.js";
-import { edgeImage, hasEnd, nodeImage } from "./images.js";
-import type { Session } from "./materialize.js";
-import { writtenFields } from "./written-fields.js";
+import type { Operation } from "../../graph/graph.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
+import { type Entity, endpointsOf, isDetached, isEdgeKey, isNodeKey } from "../merge/entity.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import { toUpdate } from "./entity-update.ts";
+import { edgeImage, hasEnd, nodeImage } from "./images.ts";
+import type { Session } from "./materialize.ts";
+import { writtenFields } from "./written-fields.ts";
 
 export function toCommandWrites(
   operations: readonly Operation[],

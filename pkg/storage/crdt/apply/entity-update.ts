@@ -1,14 +1,14 @@
-import type { JsonValue } from "../../../base/index.js";
-import { wholeNumberOf } from "../../graph/write-intent.js";
-import { lostIncrements } from "../conflicts/conflict.js";
-import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
-import type { IntentWrite } from "../merge/change.js";
-import { type Entity, emptyEntity, existenceOf, isDetached } from "../merge/entity.js";
-import { Intent, withImpliedRemovals } from "../merge/intents.js";
-import { disagrees, missingRuns, type Register } from "../merge/register.js";
-import { type EntityWrite, type Increment, isSameValue, own } from "../merge/write-change.js";
-import type { Session } from "./materialize.js";
-import type { WrittenFields } from "./written-fields.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { wholeNumberOf } from "../../graph/write-intent.ts";
+import { lostIncrements } from "../conflicts/conflict.ts";
+import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.ts";
+import type { IntentWrite } from "../merge/change.ts";
+import { type Entity, emptyEntity, existenceOf, isDetached } from "../merge/entity.ts";
+import { Intent, withImpliedRemovals } from "../merge/intents.ts";
+import { disagrees, missingRuns, type Register } from "../merge/register.ts";
+import { type EntityWrite, type Increment, isSameValue, own } from "../merge/write-change.ts";
+import type { Session } from "./materialize.ts";
+import type { WrittenFields } from "./written-fields.ts";
 
 /** A command's write to an entity that exists afterwards. */
 interface Update {

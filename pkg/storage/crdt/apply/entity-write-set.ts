@@ -1,7 +1,7 @@
-import type { DigestSums } from "../../integrity/digest-sums.js";
-import { decodeEntity, encodeEntity } from "../codec/entity-codec.js";
-import { type Entity, endpointsOf, isEdgeKey } from "../merge/entity.js";
-import type { EntityStore } from "../merge/region-state.js";
+import type { DigestSums } from "../../integrity/digest-sums.ts";
+import { decodeEntity, encodeEntity } from "../codec/entity-codec.ts";
+import { type Entity, endpointsOf, isEdgeKey } from "../merge/entity.ts";
+import type { EntityStore } from "../merge/region-state.ts";
 import {
   type EntityIndexing,
   entityDigestKey,
@@ -9,8 +9,8 @@ import {
   Mark,
   type RegionStore,
   type TextRecord,
-} from "../store/region-store.js";
-import { type BaseWrite, baseEntity } from "./base-write.js";
+} from "../store/region-store.ts";
+import { type BaseWrite, baseEntity } from "./base-write.ts";
 
 interface StagedEntity {
   readonly key: string;

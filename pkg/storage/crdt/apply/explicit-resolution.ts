@@ -1,14 +1,14 @@
 /** MR-79: a resolution that ends one conflict, or on request those of its whole entity. */
 
-import { ReplicationError } from "../../../replication/errors.js";
-import { type Conflict, type ConflictVersion, conflictsOf } from "../conflicts/conflict.js";
-import type { Image } from "../conflicts/conflict-resolver.js";
-import { type Choice, chosenVersion, keepVersion } from "../conflicts/resolve-conflict.js";
-import { type Entity, existenceOf, isEdgeKey } from "../merge/entity.js";
-import { disagrees } from "../merge/register.js";
-import { diffImages, type EntityWrite, own } from "../merge/write-change.js";
-import { withDetachedEdges, withEndpointConflicts } from "./command-writes.js";
-import type { Session } from "./materialize.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { type Conflict, type ConflictVersion, conflictsOf } from "../conflicts/conflict.ts";
+import type { Image } from "../conflicts/conflict-resolver.ts";
+import { type Choice, chosenVersion, keepVersion } from "../conflicts/resolve-conflict.ts";
+import { type Entity, existenceOf, isEdgeKey } from "../merge/entity.ts";
+import { disagrees } from "../merge/register.ts";
+import { diffImages, type EntityWrite, own } from "../merge/write-change.ts";
+import { withDetachedEdges, withEndpointConflicts } from "./command-writes.ts";
+import type { Session } from "./materialize.ts";
 
 /** A conflict and the version to keep. Without one, the data stays as it is. */
 type Decision = readonly [conflict: Conflict, kept?: Pick<ConflictVersion, "value"> | undefined];

@@ -1,5 +1,5 @@
-import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
-import type { Image } from "../conflicts/conflict-resolver.js";
+import type { EdgeRecord, NodeRecord } from "../../graph/records.ts";
+import type { Image } from "../conflicts/conflict-resolver.ts";
 
 export function nodeImage(node: NodeRecord | undefined): Image | undefined {
   if (node === undefined) return undefined;

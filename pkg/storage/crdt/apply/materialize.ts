@@ -1,15 +1,15 @@
-import { canonicalText, labelsText } from "../../canonical.js";
-import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../../graph/records.js";
-import { WriteSet } from "../../graph/write-set.js";
-import { hasConflicts } from "../conflicts/conflict.js";
-import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
-import { type Entity, isDetached, isEdgeKey, isUserKey } from "../merge/entity.js";
-import { hasConcurrentIntents, isResolved, isRetention } from "../merge/intents.js";
-import type { RegionState } from "../merge/region-state.js";
-import type { Register } from "../merge/register.js";
-import { Mark, type RegionStore } from "../store/region-store.js";
-import type { EntityWriteSet } from "./entity-write-set.js";
-import { isSchemaKey, reconcileSchema } from "./schema-replication.js";
+import { canonicalText, labelsText } from "../../canonical.ts";
+import { type EdgeRecord, edgeRecord, type NodeRecord, nodeRecord } from "../../graph/records.ts";
+import { WriteSet } from "../../graph/write-set.ts";
+import { hasConflicts } from "../conflicts/conflict.ts";
+import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.ts";
+import { type Entity, isDetached, isEdgeKey, isUserKey } from "../merge/entity.ts";
+import { hasConcurrentIntents, isResolved, isRetention } from "../merge/intents.ts";
+import type { RegionState } from "../merge/region-state.ts";
+import type { Register } from "../merge/register.ts";
+import { Mark, type RegionStore } from "../store/region-store.ts";
+import type { EntityWriteSet } from "./entity-write-set.ts";
+import { isSchemaKey, reconcileSchema } from "./schema-replication.ts";
 
 export interface Session {
   readonly state: RegionState;

@@ -1,14 +1,14 @@
-import { StateMachineError } from "../../../replication/ports/index.js";
-import { decodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
-import type { RegionSettings } from "../codec/region-settings.js";
-import { type ClosedEntry, compareClosed } from "../conflicts/closed-conflicts.js";
-import type { Resolver, Strategy } from "../conflicts/conflict-resolver.js";
-import { REGION_LIMITS } from "../limits.js";
-import { RegionState } from "../merge/region-state.js";
-import type { RegionRules } from "../merge/rules.js";
-import type { RegionStore, TextRecord } from "../store/region-store.js";
-import { EntityWriteSet, type GcRange } from "./entity-write-set.js";
-import type { Session } from "./materialize.js";
+import { StateMachineError } from "../../../replication/ports/index.ts";
+import { decodeRegion, REGION_NOTE, type Region } from "../codec/region-record.ts";
+import type { RegionSettings } from "../codec/region-settings.ts";
+import { type ClosedEntry, compareClosed } from "../conflicts/closed-conflicts.ts";
+import type { Resolver, Strategy } from "../conflicts/conflict-resolver.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { RegionState } from "../merge/region-state.ts";
+import type { RegionRules } from "../merge/rules.ts";
+import type { RegionStore, TextRecord } from "../store/region-store.ts";
+import { EntityWriteSet, type GcRange } from "./entity-write-set.ts";
+import type { Session } from "./materialize.ts";
 
 export interface RegionalOptions {
   readonly rules: RegionRules;

@@ -1,5 +1,5 @@
-import type { DecodedCommand } from "../../graph/commands.js";
-import type { WriteSet } from "../../graph/write-set.js";
+import type { DecodedCommand } from "../../graph/commands.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
 
 /** What the preconditions of a command have tested, and the command then changes. By entity key. */
 export interface TestedKeys {

@@ -11,10 +11,10 @@ import {
   put,
   settingsOf,
   US,
-} from "../../../../test/support/crdt.js";
-import { NO_POSITION, type RegionId } from "../../../base/index.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
-import { REGION_LIMITS } from "../limits.js";
+} from "../../../../test/support/crdt.ts";
+import { NO_POSITION, type RegionId } from "../../../base/index.ts";
+import { encodeRegionOperation } from "../codec/region-commands.ts";
+import { REGION_LIMITS } from "../limits.ts";
 
 afterEach(closeAll);
 

@@ -1,69 +1,69 @@
-import { invariant, type JsonValue, type RegionId } from "../../../base/index.js";
-import type { Envelope } from "../../../replication/command-envelope.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { EntityText, RegionQuery, RegionResult } from "../../../replication/ports/index.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
-import { runToCompletion } from "../../apply/slices.js";
+import { invariant, type JsonValue, type RegionId } from "../../../base/index.ts";
+import type { Envelope } from "../../../replication/command-envelope.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { EntityText, RegionQuery, RegionResult } from "../../../replication/ports/index.ts";
+import { isFeatureEnabled } from "../../apply/format-level.ts";
+import { runToCompletion } from "../../apply/slices.ts";
 import {
   type Counts,
   type Prepared,
   refusedBy,
   refusedCommand,
   type StateRules,
-} from "../../apply/state-engine.js";
-import { applyOperations } from "../../graph/apply-operations.js";
-import { type DecodedCommand, readCommand } from "../../graph/commands.js";
-import { effectsText } from "../../graph/effects.js";
-import { GraphRules } from "../../graph/graph-rules.js";
-import { type IndexRecord, indexId } from "../../graph/records.js";
-import { WriteSet } from "../../graph/write-set.js";
-import type { DigestSums } from "../../integrity/digest-sums.js";
-import { markGuarded, toEntityWrites } from "../../migrations/entity-writes.js";
+} from "../../apply/state-engine.ts";
+import { applyOperations } from "../../graph/apply-operations.ts";
+import { type DecodedCommand, readCommand } from "../../graph/commands.ts";
+import { effectsText } from "../../graph/effects.ts";
+import { GraphRules } from "../../graph/graph-rules.ts";
+import { type IndexRecord, indexId } from "../../graph/records.ts";
+import { WriteSet } from "../../graph/write-set.ts";
+import type { DigestSums } from "../../integrity/digest-sums.ts";
+import { markGuarded, toEntityWrites } from "../../migrations/entity-writes.ts";
 import {
   evaluateUserCommand,
   isUserCommand,
   resultOf,
   writeUsers,
-} from "../../users/user-rules.js";
-import { REGION_COMMAND, readRegionOperation } from "../codec/region-commands.js";
-import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "../codec/region-record.js";
-import { ConflictChangeBuffer } from "../conflicts/change-buffer.js";
-import { type ClosedEntry, closedName, diffClosed } from "../conflicts/closed-conflicts.js";
+} from "../../users/user-rules.ts";
+import { REGION_COMMAND, readRegionOperation } from "../codec/region-commands.ts";
+import { CLOSED_NOTE, encodeRegion, REGION_NOTE, type Region } from "../codec/region-record.ts";
+import { ConflictChangeBuffer } from "../conflicts/change-buffer.ts";
+import { type ClosedEntry, closedName, diffClosed } from "../conflicts/closed-conflicts.ts";
 import {
   type ConflictNotice,
   ConflictNotificationBuffer,
   type ConflictNotifications,
-} from "../conflicts/notifications.js";
-import { ViolationMarks } from "../conflicts/violation-marks.js";
-import { overwriteEntities, repairableEntities } from "../history/history-operations.js";
-import { isReadable } from "../inspect/examine-entity.js";
-import { inspectRegion } from "../inspect/inspect-region.js";
-import { Pins } from "../inspect/pins.js";
-import { REGION_LIMITS } from "../limits.js";
-import { isUserKey } from "../merge/entity.js";
-import { join } from "../merge/version-vector.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import { PendingChanges } from "../store/pending-changes.js";
-import type { RegionFile } from "../store/region-file.js";
+} from "../conflicts/notifications.ts";
+import { ViolationMarks } from "../conflicts/violation-marks.ts";
+import { overwriteEntities, repairableEntities } from "../history/history-operations.ts";
+import { isReadable } from "../inspect/examine-entity.ts";
+import { inspectRegion } from "../inspect/inspect-region.ts";
+import { Pins } from "../inspect/pins.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { isUserKey } from "../merge/entity.ts";
+import { join } from "../merge/version-vector.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import { PendingChanges } from "../store/pending-changes.ts";
+import type { RegionFile } from "../store/region-file.ts";
 import {
   type ChangeRun,
   noteDigestKey,
   noteRecord,
   type RegionStore,
   type TextRecord,
-} from "../store/region-store.js";
-import { writePages } from "../store/staged-pages.js";
-import { withClaims } from "./claim-writes.js";
-import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.js";
-import { toCommandWrites } from "./command-writes.js";
-import type { GcRange } from "./entity-write-set.js";
-import { materialize, type Session } from "./materialize.js";
-import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.js";
-import { NOTHING_TESTED, testedKeys } from "./preconditions.js";
-import { runRegionOperation } from "./region-operations.js";
-import { retainsConflicts } from "./resolve-operation.js";
-import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.js";
-import { mergedUser, unpublishedUsers, userWrites } from "./user-replication.js";
+} from "../store/region-store.ts";
+import { writePages } from "../store/staged-pages.ts";
+import { withClaims } from "./claim-writes.ts";
+import { type CommandResult, type EncodedChange, encodeLocalChange } from "./command-result.ts";
+import { toCommandWrites } from "./command-writes.ts";
+import type { GcRange } from "./entity-write-set.ts";
+import { materialize, type Session } from "./materialize.ts";
+import { openSession, type RegionalOptions, regionOfNotes } from "./open-session.ts";
+import { NOTHING_TESTED, testedKeys } from "./preconditions.ts";
+import { runRegionOperation } from "./region-operations.ts";
+import { retainsConflicts } from "./resolve-operation.ts";
+import { schemaKeyOf, schemaWrites, unpublishedSchema } from "./schema-replication.ts";
+import { mergedUser, unpublishedUsers, userWrites } from "./user-replication.ts";
 
 /**
  * Placeholder for a command's change stream events when they exceed the size limit. The command is

@@ -1,22 +1,22 @@
-import type { JsonValue } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
-import { canonicalText } from "../../canonical.js";
-import { type Conflict, registerOf } from "../conflicts/conflict.js";
-import { isViolation } from "../conflicts/constraint-violations.js";
-import { findConflict, noOpenConflict } from "../conflicts/open-conflicts.js";
-import { type Choice, resolveConflict, withRelatedFields } from "../conflicts/resolve-conflict.js";
-import { retainedConflicts } from "../conflicts/retained-conflicts.js";
-import type { Entity } from "../merge/entity.js";
-import type { RegionState } from "../merge/region-state.js";
-import { missingRuns } from "../merge/register.js";
-import { isSameDot } from "../merge/version-vector.js";
-import type { ConflictEnding, EntityWrite } from "../merge/write-change.js";
-import { type CommandResult, encodeLocalChange } from "./command-result.js";
-import { withDetachedEdges, withEndpointConflicts } from "./command-writes.js";
-import { keepsExistence } from "./entity-update.js";
-import { explicitResolution } from "./explicit-resolution.js";
-import type { Session } from "./materialize.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { isFeatureEnabled } from "../../apply/format-level.ts";
+import { canonicalText } from "../../canonical.ts";
+import { type Conflict, registerOf } from "../conflicts/conflict.ts";
+import { isViolation } from "../conflicts/constraint-violations.ts";
+import { findConflict, noOpenConflict } from "../conflicts/open-conflicts.ts";
+import { type Choice, resolveConflict, withRelatedFields } from "../conflicts/resolve-conflict.ts";
+import { retainedConflicts } from "../conflicts/retained-conflicts.ts";
+import type { Entity } from "../merge/entity.ts";
+import type { RegionState } from "../merge/region-state.ts";
+import { missingRuns } from "../merge/register.ts";
+import { isSameDot } from "../merge/version-vector.ts";
+import type { ConflictEnding, EntityWrite } from "../merge/write-change.ts";
+import { type CommandResult, encodeLocalChange } from "./command-result.ts";
+import { withDetachedEdges, withEndpointConflicts } from "./command-writes.ts";
+import { keepsExistence } from "./entity-update.ts";
+import { explicitResolution } from "./explicit-resolution.ts";
+import type { Session } from "./materialize.ts";
 
 /** MR-78: whether a write leaves the conflicts open that it does not name. */
 export function retainsConflicts({ conflictResolver }: RegionState, level: number): boolean {

@@ -9,11 +9,11 @@ import {
   put,
   settingsOf,
   US,
-} from "../../../../test/support/crdt.js";
-import { NO_POSITION } from "../../../base/index.js";
-import type { Operation } from "../../graph/graph.js";
-import type { SchemaDefinition } from "../../index/schema-definition.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
+} from "../../../../test/support/crdt.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import type { Operation } from "../../graph/graph.ts";
+import type { SchemaDefinition } from "../../index/schema-definition.ts";
+import { encodeRegionOperation } from "../codec/region-commands.ts";
 
 afterEach(closeAll);
 

@@ -1,17 +1,17 @@
-import type { JsonValue } from "../../../base/index.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
-import { type IndexRecord, indexId, indexRecord } from "../../graph/records.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import { definitionOf, definitionText, isDefinition } from "../../index/definitions.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { isFeatureEnabled } from "../../apply/format-level.ts";
+import { type IndexRecord, indexId, indexRecord } from "../../graph/records.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
+import { definitionOf, definitionText, isDefinition } from "../../index/definitions.ts";
 import {
   DEFINITION_TYPES,
   extensionProblem,
   isExtended,
   type SchemaDefinition,
   toDefinition,
-} from "../../index/schema-definition.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import type { RegionStore } from "../store/region-store.js";
+} from "../../index/schema-definition.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import type { RegionStore } from "../store/region-store.ts";
 
 /**
  * The definition of an index or constraint. Between regions it is replicated as a CRDT entity with

@@ -9,15 +9,15 @@ import {
   pair,
   settingsOf,
   US,
-} from "../../../../test/support/crdt.js";
-import { createUser } from "../../../../test/support/user-operations.js";
-import { NO_POSITION } from "../../../base/index.js";
-import { USER_ROLES } from "../../../base/user-roles.js";
-import { type SeededRandom, seededRandom } from "../../../simulation/index.js";
-import { encodeUserCommand, type UserOperation } from "../../users/user-command.js";
-import { parseChange } from "../codec/change-codec.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
-import type { StrategyName } from "../codec/region-settings.js";
+} from "../../../../test/support/crdt.ts";
+import { createUser } from "../../../../test/support/user-operations.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import { USER_ROLES } from "../../../base/user-roles.ts";
+import { type SeededRandom, seededRandom } from "../../../simulation/index.ts";
+import { encodeUserCommand, type UserOperation } from "../../users/user-command.ts";
+import { parseChange } from "../codec/change-codec.ts";
+import { encodeRegionOperation } from "../codec/region-commands.ts";
+import type { StrategyName } from "../codec/region-settings.ts";
 
 afterEach(closeAll);
 

@@ -4,18 +4,18 @@
  * region's strategy. They are never listed as conflicts, which would expose verifiers.
  */
 
-import type { JsonValue } from "../../../base/index.js";
-import { USER_ROLES, type User, type UserRole } from "../../../base/user-roles.js";
-import { USER_KEYSPACE } from "../../users/user.js";
-import { isUserText } from "../../users/user-command.js";
-import { storedUser } from "../../users/user-rules.js";
-import { USER_FIELDS, type UserField, type UserWriteSet } from "../../users/user-write-set.js";
-import type { EntityChange } from "../merge/change.js";
-import type { Entity } from "../merge/entity.js";
-import { compareHlc } from "../merge/hlc.js";
-import type { Version } from "../merge/register.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import type { RegionStore } from "../store/region-store.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { USER_ROLES, type User, type UserRole } from "../../../base/user-roles.ts";
+import { USER_KEYSPACE } from "../../users/user.ts";
+import { isUserText } from "../../users/user-command.ts";
+import { storedUser } from "../../users/user-rules.ts";
+import { USER_FIELDS, type UserField, type UserWriteSet } from "../../users/user-write-set.ts";
+import type { EntityChange } from "../merge/change.ts";
+import type { Entity } from "../merge/entity.ts";
+import { compareHlc } from "../merge/hlc.ts";
+import type { Version } from "../merge/register.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import type { RegionStore } from "../store/region-store.ts";
 
 const TEXT_FIELDS: readonly string[] = ["verifier", "generation", "mockKey"];
 

@@ -1,6 +1,6 @@
-import type { JsonValue } from "../../../base/index.js";
-import type { Operation } from "../../graph/graph.js";
-import type { WriteIntent } from "../../graph/write-intent.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { Operation } from "../../graph/graph.ts";
+import type { WriteIntent } from "../../graph/write-intent.ts";
 
 /** What the operations of one command wrote to an entity, whether or not that changed it. */
 export class WrittenFields {

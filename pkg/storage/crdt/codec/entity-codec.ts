@@ -1,7 +1,7 @@
-import type { JsonValue, RegionId } from "../../../base/index.js";
-import { escaped, quoted } from "../../canonical.js";
-import type { Entity } from "../merge/entity.js";
-import type { CounterRun, Register, Version } from "../merge/register.js";
+import type { JsonValue, RegionId } from "../../../base/index.ts";
+import { escaped, quoted } from "../../canonical.ts";
+import type { Entity } from "../merge/entity.ts";
+import type { CounterRun, Register, Version } from "../merge/register.ts";
 
 /**
  * The region, sequence number and HLC timestamp of one write. An encoded entity lists each write

@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import type { RegionId } from "../../../base/index.js";
-import { LEVEL_NEWEST } from "../../apply/format-level.js";
-import { encodeRegionOperation, readRegionOperation } from "./region-commands.js";
+import type { RegionId } from "../../../base/index.ts";
+import { LEVEL_NEWEST } from "../../apply/format-level.ts";
+import { encodeRegionOperation, readRegionOperation } from "./region-commands.ts";
 
 function roundTrip(texts: readonly string[]) {
   const from = "eu" as RegionId;

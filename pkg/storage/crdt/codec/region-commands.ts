@@ -1,29 +1,29 @@
-import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.js";
-import { REGION_COMMAND } from "../../../replication/command.js";
+import { isSafeCount, type JsonValue, type RegionId } from "../../../base/index.ts";
+import { REGION_COMMAND } from "../../../replication/command.ts";
 import {
   type Envelope,
   type Fields,
   invalid,
   toObject,
-} from "../../../replication/command-envelope.js";
-import { ReplicationError } from "../../../replication/errors.js";
+} from "../../../replication/command-envelope.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
 import {
   type HistoryOperation,
   type MergeOperation,
   type StreamIdentity,
   toStreams,
-} from "../../../replication/ports/index.js";
-import { FEATURE_LEVELS, isFeatureEnabled, LEVEL_FIRST } from "../../apply/format-level.js";
-import { validateOperations } from "../../graph/validate.js";
-import { checkJsonValues } from "../../json-values.js";
-import { STORAGE_LIMITS } from "../../limits.js";
-import type { Choice } from "../conflicts/resolve-conflict.js";
-import { readHistoryOperation, readMergeOperation } from "../history/history-commands.js";
-import { REGION_LIMITS } from "../limits.js";
-import type { Change } from "../merge/change.js";
-import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
-import { parseChange, toVector } from "./change-codec.js";
-import { type RegionSettings, toRegion, toRegionSettings } from "./region-settings.js";
+} from "../../../replication/ports/index.ts";
+import { FEATURE_LEVELS, isFeatureEnabled, LEVEL_FIRST } from "../../apply/format-level.ts";
+import { validateOperations } from "../../graph/validate.ts";
+import { checkJsonValues } from "../../json-values.ts";
+import { STORAGE_LIMITS } from "../../limits.ts";
+import type { Choice } from "../conflicts/resolve-conflict.ts";
+import { readHistoryOperation, readMergeOperation } from "../history/history-commands.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import type { Change } from "../merge/change.ts";
+import { type VersionVector, vectorPairs } from "../merge/version-vector.ts";
+import { parseChange, toVector } from "./change-codec.ts";
+import { type RegionSettings, toRegion, toRegionSettings } from "./region-settings.ts";
 
 export { REGION_COMMAND };
 

@@ -1,10 +1,10 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Promotion, RegionHistory } from "../../../replication/ports/index.js";
-import type { BaseWrite } from "../apply/base-write.js";
-import type { ClosedEntry } from "../conflicts/closed-conflicts.js";
-import type { RegionMeta } from "../merge/region-state.js";
-import { type VersionVector, vectorPairs } from "../merge/version-vector.js";
-import type { RegionSettings } from "./region-settings.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Promotion, RegionHistory } from "../../../replication/ports/index.ts";
+import type { BaseWrite } from "../apply/base-write.ts";
+import type { ClosedEntry } from "../conflicts/closed-conflicts.ts";
+import type { RegionMeta } from "../merge/region-state.ts";
+import { type VersionVector, vectorPairs } from "../merge/version-vector.ts";
+import type { RegionSettings } from "./region-settings.ts";
 
 /** The settings and replication progress of a region that has been bootstrapped. */
 export interface Region {

@@ -1,6 +1,6 @@
-import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.js";
-import { type Fields, invalid } from "../../../replication/command-envelope.js";
-import { REGION_LIMITS } from "../limits.js";
+import { isSafeCount, parseRegionId, type RegionId } from "../../../base/index.ts";
+import { type Fields, invalid } from "../../../replication/command-envelope.ts";
+import { REGION_LIMITS } from "../limits.ts";
 
 export const STRATEGIES = ["last_write_wins", "first_write_wins", "manual", "resolver"] as const;
 /** `resolver` needs a custom `Resolver`. */

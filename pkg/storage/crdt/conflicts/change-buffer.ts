@@ -1,9 +1,9 @@
-import type { ConflictChange } from "../../../replication/ports/conflict-events.js";
-import type { RegionInfo, RegionResults } from "../../../replication/ports/index.js";
-import { REGION_LIMITS } from "../limits.js";
-import type { VersionVector } from "../merge/version-vector.js";
-import type { ClosedEntry } from "./closed-conflicts.js";
-import type { ConflictNotice } from "./notifications.js";
+import type { ConflictChange } from "../../../replication/ports/conflict-events.ts";
+import type { RegionInfo, RegionResults } from "../../../replication/ports/index.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import type { VersionVector } from "../merge/version-vector.ts";
+import type { ClosedEntry } from "./closed-conflicts.ts";
+import type { ConflictNotice } from "./notifications.ts";
 
 /**
  * The latest openings and endings of conflicts, by log index. It is local to one writer, so it starts

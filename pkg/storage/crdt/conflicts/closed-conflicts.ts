@@ -1,7 +1,7 @@
-import type { Change } from "../merge/change.js";
-import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
-import type { RegionRules } from "../merge/rules.js";
-import type { ClosedConflict } from "./conflict.js";
+import type { Change } from "../merge/change.ts";
+import { formatHlc, type HlcTimestamp } from "../merge/hlc.ts";
+import type { RegionRules } from "../merge/rules.ts";
+import type { ClosedConflict } from "./conflict.ts";
 
 /** A resolved conflict and the write that resolved it. */
 export interface ClosedEntry {

@@ -1,9 +1,9 @@
-import type { JsonObject, JsonValue, RegionId } from "../../../base/index.js";
-import { sortNames } from "../../canonical.js";
-import { type Entity, existenceOf } from "../merge/entity.js";
-import { withImpliedRemovals } from "../merge/intents.js";
-import { disagrees, effectiveValue, type Register, type Version } from "../merge/register.js";
-import type { RegionRules } from "../merge/rules.js";
+import type { JsonObject, JsonValue, RegionId } from "../../../base/index.ts";
+import { sortNames } from "../../canonical.ts";
+import { type Entity, existenceOf } from "../merge/entity.ts";
+import { withImpliedRemovals } from "../merge/intents.ts";
+import { disagrees, effectiveValue, type Register, type Version } from "../merge/register.ts";
+import type { RegionRules } from "../merge/rules.ts";
 
 /** One concurrent version as passed to a resolver. Versions are ordered oldest first. */
 export interface ResolverVersion {

@@ -1,13 +1,13 @@
-import type { JsonValue, RegionId } from "../../../base/index.js";
-import { claimOf, contestsOf } from "../merge/claims.js";
-import { type Entity, existenceOf, isDetached, isUserKey } from "../merge/entity.js";
-import { formatHlc, type HlcTimestamp } from "../merge/hlc.js";
+import type { JsonValue, RegionId } from "../../../base/index.ts";
+import { claimOf, contestsOf } from "../merge/claims.ts";
+import { type Entity, existenceOf, isDetached, isUserKey } from "../merge/entity.ts";
+import { formatHlc, type HlcTimestamp } from "../merge/hlc.ts";
 import {
   Intent,
   isPreconditionClaim,
   isUndirected,
   withImpliedRemovals,
-} from "../merge/intents.js";
+} from "../merge/intents.ts";
 import {
   baseOf,
   type CounterRun,
@@ -18,9 +18,9 @@ import {
   missingRuns,
   type Register,
   type Version,
-} from "../merge/register.js";
-import { type Dot, isSameDot } from "../merge/version-vector.js";
-import type { ConflictResolver } from "./conflict-resolver.js";
+} from "../merge/register.ts";
+import { type Dot, isSameDot } from "../merge/version-vector.ts";
+import type { ConflictResolver } from "./conflict-resolver.ts";
 
 export interface ConflictVersion {
   readonly origin: RegionId;

@@ -1,18 +1,18 @@
 import { afterEach, expect, test } from "vitest";
-import { closeAll, exchange, link, type Node, pair, put } from "../../../../test/support/crdt.js";
-import { seededRandom } from "../../../../test/support/index.js";
-import { scaled } from "../../../../test/support/lane-sampling.js";
+import { closeAll, exchange, link, type Node, pair, put } from "../../../../test/support/crdt.ts";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { scaled } from "../../../../test/support/lane-sampling.ts";
 import {
   naiveViolations,
   randomDefinition,
   randomWrite,
   readEntities,
-} from "../../../../test/support/schema-model.js";
-import { NO_POSITION } from "../../../base/index.js";
-import type { Operation } from "../../graph/graph.js";
-import { GraphSnapshots, type SchemaDefinition } from "../../index.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
-import { isViolation } from "./constraint-violations.js";
+} from "../../../../test/support/schema-model.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import type { Operation } from "../../graph/graph.ts";
+import { GraphSnapshots, type SchemaDefinition } from "../../index.ts";
+import { encodeRegionOperation } from "../codec/region-commands.ts";
+import { isViolation } from "./constraint-violations.ts";
 
 afterEach(closeAll);
 

@@ -1,14 +1,14 @@
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import { edgeKey, nodeKey } from "../../graph/command-keys.js";
-import type { IndexRecord } from "../../graph/records.js";
-import { definitionOf, isConstraint, isOnRelationships } from "../../index/definitions.js";
-import { type EntityRecord, type Membership, membershipOf } from "../../index/membership.js";
-import type { Session } from "../apply/materialize.js";
-import { schemaKeyOf } from "../apply/schema-replication.js";
-import { isEdgeKey, isNodeKey } from "../merge/entity.js";
-import { compareHlc } from "../merge/hlc.js";
-import type { Version } from "../merge/register.js";
-import { type Conflict, type ConflictVersion, toConflictVersion } from "./conflict.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import { edgeKey, nodeKey } from "../../graph/command-keys.ts";
+import type { IndexRecord } from "../../graph/records.ts";
+import { definitionOf, isConstraint, isOnRelationships } from "../../index/definitions.ts";
+import { type EntityRecord, type Membership, membershipOf } from "../../index/membership.ts";
+import type { Session } from "../apply/materialize.ts";
+import { schemaKeyOf } from "../apply/schema-replication.ts";
+import { isEdgeKey, isNodeKey } from "../merge/entity.ts";
+import { compareHlc } from "../merge/hlc.ts";
+import type { Version } from "../merge/register.ts";
+import { type Conflict, type ConflictVersion, toConflictVersion } from "./conflict.ts";
 
 /**
  * Returns one conflict for each constraint that a node or edge violates after the writes of several

@@ -1,8 +1,8 @@
-import type { CommandResult } from "../apply/command-result.js";
-import type { StrategyName } from "../codec/region-settings.js";
-import { REGION_LIMITS } from "../limits.js";
-import { covers, type Dot } from "../merge/version-vector.js";
-import type { Conflict } from "./conflict.js";
+import type { CommandResult } from "../apply/command-result.ts";
+import type { StrategyName } from "../codec/region-settings.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { covers, type Dot } from "../merge/version-vector.ts";
+import type { Conflict } from "./conflict.ts";
 
 /** The notification of a new conflict. The details can be read by the conflict's id. */
 export type ConflictNotice = Pick<Conflict, "id" | "key" | "field" | "kind">;

@@ -1,8 +1,8 @@
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Session } from "../apply/materialize.js";
-import { Mark } from "../store/region-store.js";
-import type { Conflict } from "./conflict.js";
-import { violationsOf } from "./constraint-violations.js";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Session } from "../apply/materialize.ts";
+import { Mark } from "../store/region-store.ts";
+import type { Conflict } from "./conflict.ts";
+import { violationsOf } from "./constraint-violations.ts";
 
 /** Every entity with an unresolved conflict has at least one of these flags. */
 export const CONFLICT_MARKS = Mark.conflicted | Mark.hidden | Mark.violating;

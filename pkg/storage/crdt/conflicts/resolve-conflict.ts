@@ -1,9 +1,9 @@
-import type { JsonValue } from "../../../base/index.js";
-import { relatedConflicts } from "../../../base/related-conflicts.js";
-import { claimOf } from "../merge/claims.js";
-import { Intent } from "../merge/intents.js";
-import type { EntityWrite } from "../merge/write-change.js";
-import type { Conflict, ConflictVersion } from "./conflict.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { relatedConflicts } from "../../../base/related-conflicts.ts";
+import { claimOf } from "../merge/claims.ts";
+import { Intent } from "../merge/intents.ts";
+import type { EntityWrite } from "../merge/write-change.ts";
+import type { Conflict, ConflictVersion } from "./conflict.ts";
 
 /** An operator's resolution of a conflict between concurrent writes in different regions. */
 export type Choice =

@@ -3,14 +3,14 @@
  * conflict in an intent of its entity, so it is replicated, merged and copied like any other field.
  */
 
-import type { JsonValue } from "../../../base/index.js";
-import { sh } from "../../../base/shell.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { REGION_LIMITS } from "../limits.js";
-import type { EntityChange, IntentWrite } from "../merge/change.js";
-import type { Entity } from "../merge/entity.js";
-import { isResolved, isRetention, RETENTION } from "../merge/intents.js";
-import type { Conflict } from "./conflict.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { sh } from "../../../base/shell.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import type { EntityChange, IntentWrite } from "../merge/change.ts";
+import type { Entity } from "../merge/entity.ts";
+import { isResolved, isRetention, RETENTION } from "../merge/intents.ts";
+import type { Conflict } from "./conflict.ts";
 
 type Retained = Pick<Conflict, "field" | "kind" | "winner" | "losers">;
 

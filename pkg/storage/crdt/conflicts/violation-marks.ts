@@ -1,17 +1,17 @@
-import type { IndexRecord } from "../../graph/records.js";
-import type { WriteSet } from "../../graph/write-set.js";
-import { definitionOf, isConstraint } from "../../index/definitions.js";
+import type { IndexRecord } from "../../graph/records.ts";
+import type { WriteSet } from "../../graph/write-set.ts";
+import { definitionOf, isConstraint } from "../../index/definitions.ts";
 import {
   changesUnder,
   type EntityRecord,
   membershipOf,
   scanCovered,
-} from "../../index/membership.js";
-import { marksOf, type Session } from "../apply/materialize.js";
-import { isEdgeKey, isNodeKey } from "../merge/entity.js";
-import { Mark, type RegionStore } from "../store/region-store.js";
-import { entityKeyOf, ownViolation, violationName, violationsOf } from "./constraint-violations.js";
-import type { ConflictNotice } from "./notifications.js";
+} from "../../index/membership.ts";
+import { marksOf, type Session } from "../apply/materialize.ts";
+import { isEdgeKey, isNodeKey } from "../merge/entity.ts";
+import { Mark, type RegionStore } from "../store/region-store.ts";
+import { entityKeyOf, ownViolation, violationName, violationsOf } from "./constraint-violations.ts";
+import type { ConflictNotice } from "./notifications.ts";
 
 const PAGE = 1_000;
 

@@ -1,5 +1,5 @@
-import { isSafeCount } from "../../../base/index.js";
-import { type Fields, invalid } from "../../../replication/command-envelope.js";
+import { isSafeCount } from "../../../base/index.ts";
+import { type Fields, invalid } from "../../../replication/command-envelope.ts";
 import {
   type CopiedState,
   type EntityText,
@@ -9,11 +9,11 @@ import {
   type MergeOperation,
   type RegionRecovery,
   toStreams,
-} from "../../../replication/ports/index.js";
-import { isSchemaKey, isShapeOf } from "../apply/schema-replication.js";
-import { decodeEntity, encodeEntity } from "../codec/entity-codec.js";
-import { toRegion } from "../codec/region-settings.js";
-import { endpointsOf, isEdgeKey } from "../merge/entity.js";
+} from "../../../replication/ports/index.ts";
+import { isSchemaKey, isShapeOf } from "../apply/schema-replication.ts";
+import { decodeEntity, encodeEntity } from "../codec/entity-codec.ts";
+import { toRegion } from "../codec/region-settings.ts";
+import { endpointsOf, isEdgeKey } from "../merge/entity.ts";
 
 /**
  * Validates a region operation of format level 8.

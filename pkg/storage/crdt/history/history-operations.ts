@@ -1,15 +1,15 @@
-import type { RegionId } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { EntityText, HistoryOperation } from "../../../replication/ports/index.js";
-import type { CommandResult } from "../apply/command-result.js";
-import type { Session } from "../apply/materialize.js";
-import { decodeEntity, writesOf } from "../codec/entity-codec.js";
-import type { Region } from "../codec/region-record.js";
-import type { ClosedEntry } from "../conflicts/closed-conflicts.js";
-import { isNodeKey } from "../merge/entity.js";
-import { covers, type VersionVector } from "../merge/version-vector.js";
-import { isValidEntityRow, type RegionStore } from "../store/region-store.js";
-import { beginTimeline, historyOf, withHistory, withoutForkMarks } from "./timelines.js";
+import type { RegionId } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { EntityText, HistoryOperation } from "../../../replication/ports/index.ts";
+import type { CommandResult } from "../apply/command-result.ts";
+import type { Session } from "../apply/materialize.ts";
+import { decodeEntity, writesOf } from "../codec/entity-codec.ts";
+import type { Region } from "../codec/region-record.ts";
+import type { ClosedEntry } from "../conflicts/closed-conflicts.ts";
+import { isNodeKey } from "../merge/entity.ts";
+import { covers, type VersionVector } from "../merge/version-vector.ts";
+import { isValidEntityRow, type RegionStore } from "../store/region-store.ts";
+import { beginTimeline, historyOf, withHistory, withoutForkMarks } from "./timelines.ts";
 
 type Step<Op extends HistoryOperation["op"]> = Extract<HistoryOperation, { readonly op: Op }>;
 

@@ -1,5 +1,5 @@
-import { invariant } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
+import { invariant } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
 import {
   type CopiedState,
   type EntityText,
@@ -8,21 +8,21 @@ import {
   type StagedMerge,
   type StreamIdentity,
   streamOf,
-} from "../../../replication/ports/index.js";
-import type { CommandResult, EncodedChange } from "../apply/command-result.js";
-import type { Session } from "../apply/materialize.js";
-import { decodeEntity } from "../codec/entity-codec.js";
-import type { Region } from "../codec/region-record.js";
-import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.js";
-import { REGION_LIMITS } from "../limits.js";
-import { type Entity, isNodeKey } from "../merge/entity.js";
-import { observe } from "../merge/hlc.js";
-import { joinEntity } from "../merge/join-entity.js";
-import type { RegionRules } from "../merge/rules.js";
-import { covers, includes, join, meet, vectorPairs } from "../merge/version-vector.js";
-import type { RegionStore } from "../store/region-store.js";
-import { type PageWrite, pageText } from "../store/staged-pages.js";
-import { historyOf, withHistory } from "./timelines.js";
+} from "../../../replication/ports/index.ts";
+import type { CommandResult, EncodedChange } from "../apply/command-result.ts";
+import type { Session } from "../apply/materialize.ts";
+import { decodeEntity } from "../codec/entity-codec.ts";
+import type { Region } from "../codec/region-record.ts";
+import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { type Entity, isNodeKey } from "../merge/entity.ts";
+import { observe } from "../merge/hlc.ts";
+import { joinEntity } from "../merge/join-entity.ts";
+import type { RegionRules } from "../merge/rules.ts";
+import { covers, includes, join, meet, vectorPairs } from "../merge/version-vector.ts";
+import type { RegionStore } from "../store/region-store.ts";
+import { type PageWrite, pageText } from "../store/staged-pages.ts";
+import { historyOf, withHistory } from "./timelines.ts";
 
 interface MergeContext {
   readonly region: Region;

@@ -1,14 +1,14 @@
-import type { RegionId } from "../../../base/index.js";
+import type { RegionId } from "../../../base/index.ts";
 import {
   FORK_MARK,
   type RegionHistory,
   type StreamIdentity,
   type StreamTimeline,
   streamOf,
-} from "../../../replication/ports/index.js";
-import type { Region } from "../codec/region-record.js";
-import { REGION_LIMITS } from "../limits.js";
-import type { VersionVector } from "../merge/version-vector.js";
+} from "../../../replication/ports/index.ts";
+import type { Region } from "../codec/region-record.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import type { VersionVector } from "../merge/version-vector.ts";
 
 const NEW_HISTORY: RegionHistory = { streams: [], collected: [], recovery: null, resolved: [] };
 

@@ -1,15 +1,15 @@
-import type { JsonValue } from "../../../base/index.js";
-import { type EntityDetail, sumOfHashes } from "../../../replication/ports/index.js";
-import { canonicalText, contentHash, labelsText } from "../../canonical.js";
-import { WriteSet } from "../../graph/write-set.js";
-import { isCorruption } from "../../integrity/corruption.js";
-import { storedUser } from "../../users/user-rules.js";
-import type { Session } from "../apply/materialize.js";
-import { isSchemaKey, reconcileSchema } from "../apply/schema-replication.js";
-import { mergedUser } from "../apply/user-replication.js";
-import { encodeEntity, writesOf } from "../codec/entity-codec.js";
-import { type Entity, endpointsOf, isEdgeKey, isUserKey } from "../merge/entity.js";
-import { isValidEntityRow } from "../store/region-store.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { type EntityDetail, sumOfHashes } from "../../../replication/ports/index.ts";
+import { canonicalText, contentHash, labelsText } from "../../canonical.ts";
+import { WriteSet } from "../../graph/write-set.ts";
+import { isCorruption } from "../../integrity/corruption.ts";
+import { storedUser } from "../../users/user-rules.ts";
+import type { Session } from "../apply/materialize.ts";
+import { isSchemaKey, reconcileSchema } from "../apply/schema-replication.ts";
+import { mergedUser } from "../apply/user-replication.ts";
+import { encodeEntity, writesOf } from "../codec/entity-codec.ts";
+import { type Entity, endpointsOf, isEdgeKey, isUserKey } from "../merge/entity.ts";
+import { isValidEntityRow } from "../store/region-store.ts";
 
 /** Checks an entity's rows against their hashes and each other, and hashes its merged value. */
 export function examineEntity(session: Session, key: string): EntityDetail {

@@ -1,4 +1,4 @@
-import { ReplicationError } from "../../../replication/errors.js";
+import { ReplicationError } from "../../../replication/errors.ts";
 import {
   type EntityText,
   type KeyRange,
@@ -7,20 +7,20 @@ import {
   type RegionResult,
   type RegionResults,
   summaryPage,
-} from "../../../replication/ports/index.js";
-import { contentHash } from "../../canonical.js";
-import type { Session } from "../apply/materialize.js";
-import { parseChange } from "../codec/change-codec.js";
-import { sortedText, writesOf } from "../codec/entity-codec.js";
-import type { Region } from "../codec/region-record.js";
-import type { ConflictChangeBuffer } from "../conflicts/change-buffer.js";
-import { joinedEntities, needsParts } from "../history/merge-operations.js";
-import { forkMarksOf, historyOf } from "../history/timelines.js";
-import { REGION_LIMITS } from "../limits.js";
-import { covers, vectorPairs } from "../merge/version-vector.js";
-import type { RegionFile } from "../store/region-file.js";
-import { examineEntity } from "./examine-entity.js";
-import type { Pins } from "./pins.js";
+} from "../../../replication/ports/index.ts";
+import { contentHash } from "../../canonical.ts";
+import type { Session } from "../apply/materialize.ts";
+import { parseChange } from "../codec/change-codec.ts";
+import { sortedText, writesOf } from "../codec/entity-codec.ts";
+import type { Region } from "../codec/region-record.ts";
+import type { ConflictChangeBuffer } from "../conflicts/change-buffer.ts";
+import { joinedEntities, needsParts } from "../history/merge-operations.ts";
+import { forkMarksOf, historyOf } from "../history/timelines.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { covers, vectorPairs } from "../merge/version-vector.ts";
+import type { RegionFile } from "../store/region-file.ts";
+import { examineEntity } from "./examine-entity.ts";
+import type { Pins } from "./pins.ts";
 
 type Query<Kind extends RegionQuery["kind"]> = Extract<RegionQuery, { readonly kind: Kind }>;
 

@@ -1,9 +1,9 @@
-import type { RegionId } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { EntityWriteSet } from "../apply/entity-write-set.js";
-import { encodeEntity } from "../codec/entity-codec.js";
-import type { ClosedEntry } from "../conflicts/closed-conflicts.js";
-import { REGION_LIMITS } from "../limits.js";
+import type { RegionId } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { EntityWriteSet } from "../apply/entity-write-set.ts";
+import { encodeEntity } from "../codec/entity-codec.ts";
+import type { ClosedEntry } from "../conflicts/closed-conflicts.ts";
+import { REGION_LIMITS } from "../limits.ts";
 
 export interface Pin {
   readonly name: string;

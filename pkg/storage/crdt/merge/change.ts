@@ -1,8 +1,8 @@
-import type { JsonValue } from "../../../base/index.js";
-import type { ClosedConflict } from "../conflicts/conflict.js";
-import type { ClockReading } from "./hlc.js";
-import type { CounterRun } from "./register.js";
-import type { Dot, VersionVector } from "./version-vector.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { ClosedConflict } from "../conflicts/conflict.ts";
+import type { ClockReading } from "./hlc.ts";
+import type { CounterRun } from "./register.ts";
+import type { Dot, VersionVector } from "./version-vector.ts";
 
 /**
  * The replicated effect of one command. The region that accepted the write sends it to the others.

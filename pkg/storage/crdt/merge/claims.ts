@@ -1,10 +1,10 @@
 /** Finds the writes that have consumed the same entity, label or count concurrently. */
 
-import type { JsonObject } from "../../../base/index.js";
-import type { Entity } from "./entity.js";
-import { CLAIM, isClaim, isPreconditionClaim } from "./intents.js";
-import { byOrigin, isConflicted, type Register, type Version } from "./register.js";
-import { isSameDot } from "./version-vector.js";
+import type { JsonObject } from "../../../base/index.ts";
+import type { Entity } from "./entity.ts";
+import { CLAIM, isClaim, isPreconditionClaim } from "./intents.ts";
+import { byOrigin, isConflicted, type Register, type Version } from "./register.ts";
+import { isSameDot } from "./version-vector.ts";
 
 const FIELD = "consumed";
 export const PROPERTY_CLAIM = `${CLAIM}:property:`;

@@ -1,4 +1,4 @@
-import { EMPTY_REGISTER, type Register } from "./register.js";
+import { EMPTY_REGISTER, type Register } from "./register.ts";
 
 /**
  * The CRDT state of a node (`n:id`), an edge (`e:id`), a user (`u:name`), or an index or

@@ -1,7 +1,7 @@
 import * as fc from "fast-check";
 import { expect, test } from "vitest";
-import { parseRegionId, type RegionId } from "../../../base/index.js";
-import { CLOCK_START, COUNTER_MAX, compareHlc, formatHlc, observe, parseHlc, tick } from "./hlc.js";
+import { parseRegionId, type RegionId } from "../../../base/index.ts";
+import { CLOCK_START, COUNTER_MAX, compareHlc, formatHlc, observe, parseHlc, tick } from "./hlc.ts";
 
 const region = (name: string) => parseRegionId(name) as RegionId;
 const timestamps = fc.record({

@@ -1,4 +1,4 @@
-import { invariant, parseRegionId, type RegionId } from "../../../base/index.js";
+import { invariant, parseRegionId, type RegionId } from "../../../base/index.ts";
 
 /** Unique: a region's clock never repeats a reading, and the timestamp includes the region. */
 export interface HlcTimestamp {

@@ -1,6 +1,6 @@
-import type { Entity } from "./entity.js";
-import { byOrigin, type Register, type Version } from "./register.js";
-import { type Dot, isSameDot } from "./version-vector.js";
+import type { Entity } from "./entity.ts";
+import { byOrigin, type Register, type Version } from "./register.ts";
+import { type Dot, isSameDot } from "./version-vector.ts";
 
 /** The names in `Entity.intents`. They are stored with most entities, and therefore short. */
 export const Intent = {

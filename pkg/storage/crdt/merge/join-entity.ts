@@ -1,6 +1,6 @@
-import { type Entity, isDetached } from "./entity.js";
-import { byOrigin, EMPTY_REGISTER, type Register } from "./register.js";
-import { covers, type Dot, isSameDot, type VersionVector, vectorPairs } from "./version-vector.js";
+import { type Entity, isDetached } from "./entity.ts";
+import { byOrigin, EMPTY_REGISTER, type Register } from "./register.ts";
+import { covers, type Dot, isSameDot, type VersionVector, vectorPairs } from "./version-vector.ts";
 
 /** The changes that a region has applied, and those whose tombstones it may have collected. */
 export interface CausalContext {

@@ -1,6 +1,6 @@
-import type { Change, EntityChange } from "./change.js";
-import type { Entity } from "./entity.js";
-import { isRetention } from "./intents.js";
+import type { Change, EntityChange } from "./change.ts";
+import type { Entity } from "./entity.ts";
+import { isRetention } from "./intents.ts";
 import {
   addVersion,
   dropObserved,
@@ -8,8 +8,8 @@ import {
   type Register,
   setRun,
   type Version,
-} from "./register.js";
-import type { RegionRules } from "./rules.js";
+} from "./register.ts";
+import type { RegionRules } from "./rules.ts";
 
 type Registers = ReadonlyMap<string, Register>;
 

@@ -1,13 +1,13 @@
 import { expect, test } from "vitest";
-import { MemoryEntityStore } from "../../../../test/support/memory-entity-store.js";
-import { type JsonValue, parseRegionId, type RegionId } from "../../../base/index.js";
-import { encodeChange, parseChange } from "../codec/change-codec.js";
-import type { Image, Strategy } from "../conflicts/conflict-resolver.js";
-import { type Choice, resolveConflict } from "../conflicts/resolve-conflict.js";
-import type { Change } from "./change.js";
-import { RegionState } from "./region-state.js";
-import { REGION_RULES } from "./rules.js";
-import { diffImages, type EntityWrite } from "./write-change.js";
+import { MemoryEntityStore } from "../../../../test/support/memory-entity-store.ts";
+import { type JsonValue, parseRegionId, type RegionId } from "../../../base/index.ts";
+import { encodeChange, parseChange } from "../codec/change-codec.ts";
+import type { Image, Strategy } from "../conflicts/conflict-resolver.ts";
+import { type Choice, resolveConflict } from "../conflicts/resolve-conflict.ts";
+import type { Change } from "./change.ts";
+import { RegionState } from "./region-state.ts";
+import { REGION_RULES } from "./rules.ts";
+import { diffImages, type EntityWrite } from "./write-change.ts";
 
 const [EU, US, AP] = ["eu", "us", "ap"].map((name) => parseRegionId(name)) as [
   RegionId,

@@ -13,29 +13,29 @@
  * `materialize`, which updates the graph tables. A remote change enters at `RegionState.receive`.
  */
 
-import { invariant, type RegionId } from "../../../base/index.js";
-import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.js";
+import { invariant, type RegionId } from "../../../base/index.ts";
+import { ClosedConflicts, type ClosedEntry } from "../conflicts/closed-conflicts.ts";
 import {
   type Conflict,
   conflictsOf,
   consumptionConflicts,
   endpointConflict,
-} from "../conflicts/conflict.js";
-import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.js";
-import { withRetained } from "../conflicts/retained-conflicts.js";
-import type { Change } from "./change.js";
-import { type Entity, emptyEntity, isDetached, isEdgeKey, isNodeKey } from "./entity.js";
-import { CLOCK_START, type ClockReading, observe } from "./hlc.js";
-import { mergeEntity } from "./merge-change.js";
-import type { RegionRules } from "./rules.js";
+} from "../conflicts/conflict.ts";
+import { ConflictResolver, type Image, type Strategy } from "../conflicts/conflict-resolver.ts";
+import { withRetained } from "../conflicts/retained-conflicts.ts";
+import type { Change } from "./change.ts";
+import { type Entity, emptyEntity, isDetached, isEdgeKey, isNodeKey } from "./entity.ts";
+import { CLOCK_START, type ClockReading, observe } from "./hlc.ts";
+import { mergeEntity } from "./merge-change.ts";
+import type { RegionRules } from "./rules.ts";
 import {
   type GcCriteria,
   isStablyDeleted,
   stableVector,
   withoutStableTombstones,
-} from "./tombstone-gc.js";
-import { covers, type Dot, join, type VersionVector } from "./version-vector.js";
-import { type ConflictEnding, type EntityWrite, makeChange } from "./write-change.js";
+} from "./tombstone-gc.ts";
+import { covers, type Dot, join, type VersionVector } from "./version-vector.ts";
+import { type ConflictEnding, type EntityWrite, makeChange } from "./write-change.ts";
 
 /** Entity storage. All calls are synchronous and belong to one transaction. */
 export interface EntityStore {

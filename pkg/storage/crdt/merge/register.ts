@@ -1,9 +1,9 @@
-import type { JsonValue, RegionId } from "../../../base/index.js";
-import { canonicalText } from "../../canonical.js";
-import { wholeNumberOf } from "../../graph/write-intent.js";
-import type { ClockReading } from "./hlc.js";
-import type { RegionRules } from "./rules.js";
-import type { Dot, VersionVector } from "./version-vector.js";
+import type { JsonValue, RegionId } from "../../../base/index.ts";
+import { canonicalText } from "../../canonical.ts";
+import { wholeNumberOf } from "../../graph/write-intent.ts";
+import type { ClockReading } from "./hlc.ts";
+import type { RegionRules } from "./rules.ts";
+import type { Dot, VersionVector } from "./version-vector.ts";
 
 /** The value that one write assigned to a register. An undefined `value` is a tombstone. */
 export interface Version extends Dot, ClockReading {

@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import { type ClockReading, compareHlc, type HlcTimestamp, tick } from "./hlc.js";
-import { covers, type Dot, includes, type VersionVector } from "./version-vector.js";
+import type { RegionId } from "../../../base/index.ts";
+import { type ClockReading, compareHlc, type HlcTimestamp, tick } from "./hlc.ts";
+import { covers, type Dot, includes, type VersionVector } from "./version-vector.ts";
 
 /**
  * The CRDT merge rules that make regions converge. Each rule is a separate function, so that tests

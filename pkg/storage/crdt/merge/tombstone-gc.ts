@@ -1,9 +1,9 @@
-import { contestsOf } from "./claims.js";
-import { type Entity, isDetached } from "./entity.js";
-import { CLAIM, isResolved, isRetention } from "./intents.js";
-import { isConflicted, isContained, type Register } from "./register.js";
-import type { RegionRules } from "./rules.js";
-import { meet, type VersionVector } from "./version-vector.js";
+import { contestsOf } from "./claims.ts";
+import { type Entity, isDetached } from "./entity.ts";
+import { CLAIM, isResolved, isRetention } from "./intents.ts";
+import { isConflicted, isContained, type Register } from "./register.ts";
+import type { RegionRules } from "./rules.ts";
+import { meet, type VersionVector } from "./version-vector.ts";
 
 export interface GcCriteria {
   /**

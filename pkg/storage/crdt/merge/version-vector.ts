@@ -1,4 +1,4 @@
-import type { RegionId } from "../../../base/index.js";
+import type { RegionId } from "../../../base/index.ts";
 
 /** The highest contiguous sequence number applied from each region. A missing region means 0. */
 export type VersionVector = ReadonlyMap<RegionId, number>;

@@ -1,22 +1,22 @@
-import { invariant, type JsonObject, type JsonValue } from "../../../base/index.js";
-import { canonicalText } from "../../canonical.js";
-import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
-import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.js";
-import { checkRetentionLimit, retentionChanges } from "../conflicts/retained-conflicts.js";
-import { REGION_LIMITS } from "../limits.js";
-import type { Change, EntityChange, PropertyWrite } from "./change.js";
-import { claimOf, contestsOf, LABEL_CLAIM, PROPERTY_CLAIM } from "./claims.js";
-import { type Entity, emptyEntity } from "./entity.js";
-import type { ClockReading } from "./hlc.js";
-import { CLAIM, Intent, isClaim } from "./intents.js";
+import { invariant, type JsonObject, type JsonValue } from "../../../base/index.ts";
+import { canonicalText } from "../../canonical.ts";
+import type { ClosedConflict, Conflict } from "../conflicts/conflict.ts";
+import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.ts";
+import { checkRetentionLimit, retentionChanges } from "../conflicts/retained-conflicts.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import type { Change, EntityChange, PropertyWrite } from "./change.ts";
+import { claimOf, contestsOf, LABEL_CLAIM, PROPERTY_CLAIM } from "./claims.ts";
+import { type Entity, emptyEntity } from "./entity.ts";
+import type { ClockReading } from "./hlc.ts";
+import { CLAIM, Intent, isClaim } from "./intents.ts";
 import {
   type CounterRun,
   EMPTY_REGISTER,
   isConflicted,
   isContained,
   type Register,
-} from "./register.js";
-import type { Dot, VersionVector } from "./version-vector.js";
+} from "./register.ts";
+import type { Dot, VersionVector } from "./version-vector.ts";
 
 /** A local command's write to one entity. It lists only the fields that are written. */
 export interface EntityWrite

@@ -1,6 +1,6 @@
-import type { RegionId } from "../../../base/index.js";
-import type { Change } from "../merge/change.js";
-import type { ChangeRun } from "./region-store.js";
+import type { RegionId } from "../../../base/index.ts";
+import type { Change } from "../merge/change.ts";
+import type { ChangeRun } from "./region-store.ts";
 
 /** Buffers applied changes, so that many can be stored with one SQLite insert. */
 export class PendingChanges {

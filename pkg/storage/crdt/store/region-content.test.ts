@@ -11,12 +11,12 @@ import {
   put,
   settingsOf,
   US,
-} from "../../../../test/support/crdt.js";
-import type { ComparableContent, ContentRecord } from "../../../replication/ports/index.js";
-import { encodeOperations } from "../../graph/commands.js";
-import type { Operation } from "../../graph/graph.js";
-import { openConnection } from "../../sqlite/connection.js";
-import { encodeRegionOperation } from "../codec/region-commands.js";
+} from "../../../../test/support/crdt.ts";
+import type { ComparableContent, ContentRecord } from "../../../replication/ports/index.ts";
+import { encodeOperations } from "../../graph/commands.ts";
+import type { Operation } from "../../graph/graph.ts";
+import { openConnection } from "../../sqlite/connection.ts";
+import { encodeRegionOperation } from "../codec/region-commands.ts";
 
 afterEach(closeAll);
 

@@ -1,22 +1,22 @@
-import type { JsonValue } from "../../../base/index.js";
-import type { ContentRecord } from "../../../replication/ports/index.js";
-import type { AppliedRow } from "../../apply/state-engine.js";
-import type { IndexCheck } from "../../integrity/check-records.js";
+import type { JsonValue } from "../../../base/index.ts";
+import type { ContentRecord } from "../../../replication/ports/index.ts";
+import type { AppliedRow } from "../../apply/state-engine.ts";
+import type { IndexCheck } from "../../integrity/check-records.ts";
 import {
   type ContentShape,
   type ContentSource,
   ContentTotals,
-} from "../../integrity/inspect-content.js";
+} from "../../integrity/inspect-content.ts";
 import {
   type StoredRecord as GraphThing,
   keyOf as graphKeyOf,
   graphShape,
-} from "../../integrity/stored-record.js";
-import type { Connection } from "../../sqlite/connection.js";
-import { repairStore } from "../../sqlite/integrity/repair.js";
-import { SqliteContent } from "../../sqlite/integrity/sqlite-content.js";
-import { idSlices, rowSlices } from "../../sqlite/integrity/table-slices.js";
-import type { Repaired } from "../../sqlite/model.js";
+} from "../../integrity/stored-record.ts";
+import type { Connection } from "../../sqlite/connection.ts";
+import { repairStore } from "../../sqlite/integrity/repair.ts";
+import { SqliteContent } from "../../sqlite/integrity/sqlite-content.ts";
+import { idSlices, rowSlices } from "../../sqlite/integrity/table-slices.ts";
+import type { Repaired } from "../../sqlite/model.ts";
 import {
   entityDigestKey,
   entityRecord,
@@ -24,8 +24,8 @@ import {
   noteRecord,
   type TextRecord,
   textHash,
-} from "./region-store.js";
-import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.js";
+} from "./region-store.ts";
+import { ENTITY_COLUMNS, NOTE_COLUMNS, type SqliteRegionStore } from "./sqlite-regions.ts";
 
 /** A record that the digest covers. */
 export type RegionRecord =

@@ -1,14 +1,14 @@
-import type { JsonValue } from "../../../base/index.js";
-import { nodeRecord } from "../../graph/records.js";
-import { ContentTotals } from "../../integrity/inspect-content.js";
-import type { Connection } from "../../sqlite/connection.js";
-import { PROPERTIES } from "../../sqlite/graph/stored-properties.js";
-import { rebuildKeys } from "../../sqlite/integrity/rebuild-keys.js";
-import type { Repaired } from "../../sqlite/model.js";
-import { USER_KEYSPACE } from "../../users/user.js";
-import { isEdgeKey, isNodeKey, isUserKey } from "../merge/entity.js";
-import { RegionContent, regionShape } from "./region-content.js";
-import type { SqliteRegionStore } from "./sqlite-regions.js";
+import type { JsonValue } from "../../../base/index.ts";
+import { nodeRecord } from "../../graph/records.ts";
+import { ContentTotals } from "../../integrity/inspect-content.ts";
+import type { Connection } from "../../sqlite/connection.ts";
+import { PROPERTIES } from "../../sqlite/graph/stored-properties.ts";
+import { rebuildKeys } from "../../sqlite/integrity/rebuild-keys.ts";
+import type { Repaired } from "../../sqlite/model.ts";
+import { USER_KEYSPACE } from "../../users/user.ts";
+import { isEdgeKey, isNodeKey, isUserKey } from "../merge/entity.ts";
+import { RegionContent, regionShape } from "./region-content.ts";
+import type { SqliteRegionStore } from "./sqlite-regions.ts";
 
 const UNPARSABLE = `SELECT 1 FROM nodes WHERE NOT (json_valid(labels) AND json_valid((SELECT ${PROPERTIES})))
   UNION ALL SELECT 1 FROM edges WHERE NOT json_valid((SELECT ${PROPERTIES}))`;

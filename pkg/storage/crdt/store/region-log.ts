@@ -1,5 +1,5 @@
-import type { RegionId } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
+import type { RegionId } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
 import type {
   ChangeLimits,
   RegionInfo,
@@ -7,12 +7,12 @@ import type {
   RegionQuery,
   RegionResult,
   RetainedChanges,
-} from "../../../replication/ports/index.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
-import type { Connection, Statement } from "../../sqlite/connection.js";
-import type { RegionalRules } from "../apply/regional-rules.js";
-import { forkMarksOf, historyOf, withoutForkMarks } from "../history/timelines.js";
-import type { ChangeRun } from "./region-store.js";
+} from "../../../replication/ports/index.ts";
+import { isFeatureEnabled } from "../../apply/format-level.ts";
+import type { Connection, Statement } from "../../sqlite/connection.ts";
+import type { RegionalRules } from "../apply/regional-rules.ts";
+import { forkMarksOf, historyOf, withoutForkMarks } from "../history/timelines.ts";
+import type { ChangeRun } from "./region-store.ts";
 
 /**
  * Reads the changes retained for cross-region replication. It uses the write connection, and

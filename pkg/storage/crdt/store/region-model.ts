@@ -1,14 +1,14 @@
-import { checkRecords } from "../../integrity/check-records.js";
-import { inspectContent } from "../../integrity/inspect-content.js";
-import { graphModel } from "../../sqlite/graph/graph-model.js";
-import { indexMaintenance } from "../../sqlite/graph/index-entries.js";
-import type { SqliteModel } from "../../sqlite/model.js";
-import { type RegionalOptions, strategyOf } from "../apply/open-session.js";
-import { RegionalRules } from "../apply/regional-rules.js";
-import { RegionContent, repairRegion } from "./region-content.js";
-import { regionFile } from "./region-file.js";
-import { WriterRegionLog } from "./region-log.js";
-import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.js";
+import { checkRecords } from "../../integrity/check-records.ts";
+import { inspectContent } from "../../integrity/inspect-content.ts";
+import { graphModel } from "../../sqlite/graph/graph-model.ts";
+import { indexMaintenance } from "../../sqlite/graph/index-entries.ts";
+import type { SqliteModel } from "../../sqlite/model.ts";
+import { type RegionalOptions, strategyOf } from "../apply/open-session.ts";
+import { RegionalRules } from "../apply/regional-rules.ts";
+import { RegionContent, repairRegion } from "./region-content.ts";
+import { regionFile } from "./region-file.ts";
+import { WriterRegionLog } from "./region-log.ts";
+import { REGION_TABLES, SqliteRegionStore } from "./sqlite-regions.ts";
 
 /**
  * A file that holds a graph without region data is upgraded in place.

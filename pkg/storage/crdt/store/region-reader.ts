@@ -1,26 +1,26 @@
-import { checkLimit } from "../../graph/queries.js";
-import { ContentTotals } from "../../integrity/inspect-content.js";
-import type { Connection } from "../../sqlite/connection.js";
-import { SqliteReader } from "../../sqlite/graph/sqlite-reader.js";
-import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-session.js";
-import { resolve } from "../apply/resolve-operation.js";
-import { toChoice } from "../codec/region-commands.js";
-import type { Region } from "../codec/region-record.js";
-import { type ClosedEntry, closedName } from "../conflicts/closed-conflicts.js";
-import type { ClosedConflict, Conflict } from "../conflicts/conflict.js";
-import type { Image } from "../conflicts/conflict-resolver.js";
+import { checkLimit } from "../../graph/queries.ts";
+import { ContentTotals } from "../../integrity/inspect-content.ts";
+import type { Connection } from "../../sqlite/connection.ts";
+import { SqliteReader } from "../../sqlite/graph/sqlite-reader.ts";
+import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-session.ts";
+import { resolve } from "../apply/resolve-operation.ts";
+import { toChoice } from "../codec/region-commands.ts";
+import type { Region } from "../codec/region-record.ts";
+import { type ClosedEntry, closedName } from "../conflicts/closed-conflicts.ts";
+import type { ClosedConflict, Conflict } from "../conflicts/conflict.ts";
+import type { Image } from "../conflicts/conflict-resolver.ts";
 import {
   CONFLICT_MARKS,
   findConflict,
   noOpenConflict,
   openConflictsOf,
-} from "../conflicts/open-conflicts.js";
-import type { Choice } from "../conflicts/resolve-conflict.js";
-import { REGION_LIMITS } from "../limits.js";
-import { formatHlc } from "../merge/hlc.js";
-import type { Dot } from "../merge/version-vector.js";
-import { RegionContent, regionShape } from "./region-content.js";
-import { SqliteRegionStore } from "./sqlite-regions.js";
+} from "../conflicts/open-conflicts.ts";
+import type { Choice } from "../conflicts/resolve-conflict.ts";
+import { REGION_LIMITS } from "../limits.ts";
+import { formatHlc } from "../merge/hlc.ts";
+import type { Dot } from "../merge/version-vector.ts";
+import { RegionContent, regionShape } from "./region-content.ts";
+import { SqliteRegionStore } from "./sqlite-regions.ts";
 
 export interface ConflictPage<C extends Conflict = Conflict> {
   readonly conflicts: readonly C[];

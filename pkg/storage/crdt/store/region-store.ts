@@ -1,7 +1,7 @@
-import { contentHash } from "../../canonical.js";
-import type { GraphStore } from "../../graph/graph-rules.js";
-import type { IndexRecord } from "../../graph/records.js";
-import type { RowStore } from "../../tables/row-store.js";
+import { contentHash } from "../../canonical.ts";
+import type { GraphStore } from "../../graph/graph-rules.ts";
+import type { IndexRecord } from "../../graph/records.ts";
+import type { RowStore } from "../../tables/row-store.ts";
 
 /** A row of encoded CRDT metadata. */
 export interface TextRecord {

@@ -1,23 +1,23 @@
-import type { KeyRange } from "../../../replication/ports/index.js";
-import { BatchedInsert } from "../../sqlite/batched-insert.js";
+import type { KeyRange } from "../../../replication/ports/index.ts";
+import { BatchedInsert } from "../../sqlite/batched-insert.ts";
 import {
   type Connection,
   limitedBy,
   type Prepare,
   type Statement,
   statementCache,
-} from "../../sqlite/connection.js";
-import { SqliteStore } from "../../sqlite/graph/sqlite-store.js";
-import { decodeEntity } from "../codec/entity-codec.js";
-import { endpointsOf, isEdgeKey } from "../merge/entity.js";
+} from "../../sqlite/connection.ts";
+import { SqliteStore } from "../../sqlite/graph/sqlite-store.ts";
+import { decodeEntity } from "../codec/entity-codec.ts";
+import { endpointsOf, isEdgeKey } from "../merge/entity.ts";
 import {
   type ChangeRun,
   type EntityIndexing,
   Mark,
   type RegionStore,
   type TextRecord,
-} from "./region-store.js";
-import { isPageKey } from "./staged-pages.js";
+} from "./region-store.ts";
+import { isPageKey } from "./staged-pages.ts";
 
 export const REGION_TABLES = `
 CREATE TABLE region_things (

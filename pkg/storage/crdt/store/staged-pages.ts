@@ -1,6 +1,6 @@
-import type { MergePage } from "../../../replication/ports/index.js";
-import type { DigestSums } from "../../integrity/digest-sums.js";
-import { entityDigestKey, entityRecord, type RegionStore } from "./region-store.js";
+import type { MergePage } from "../../../replication/ports/index.ts";
+import type { DigestSums } from "../../integrity/digest-sums.ts";
+import { entityDigestKey, entityRecord, type RegionStore } from "./region-store.ts";
 
 /**
  * The pages of a merge are rows of the entity table, so that snapshots, the digest and repair cover

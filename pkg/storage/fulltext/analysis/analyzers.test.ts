@@ -1,11 +1,11 @@
 import { readdirSync, readFileSync } from "node:fs";
 import { describe, expect, it } from "vitest";
-import { requires } from "../../../../test/harness/prerequisites.js";
-import { TextGenerator } from "../../../../test/support/fulltext/generator.js";
-import { luceneTerms } from "../../../../test/support/fulltext/lucene.js";
-import { scaled } from "../../../../test/support/lane-sampling.js";
-import { ANALYZER_NAMES } from "../../index/index-config.js";
-import { ANALYZERS, type Analyzer, termsOf } from "./analyzers.js";
+import { requires } from "../../../../test/harness/prerequisites.ts";
+import { TextGenerator } from "../../../../test/support/fulltext/generator.ts";
+import { luceneTerms } from "../../../../test/support/fulltext/lucene.ts";
+import { scaled } from "../../../../test/support/lane-sampling.ts";
+import { ANALYZER_NAMES } from "../../index/index-config.ts";
+import { ANALYZERS, type Analyzer, termsOf } from "./analyzers.ts";
 
 const analyze = (name: string, text: string) => termsOf(ANALYZERS.get(name) as Analyzer, text);
 

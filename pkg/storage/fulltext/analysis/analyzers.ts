@@ -1,5 +1,5 @@
 import { stemmer } from "stemmer";
-import { tokenize } from "./tokenizer.js";
+import { tokenize } from "./tokenizer.ts";
 
 /** Called for each position of a text. A stop word leaves the empty string. */
 type OnTerm = (term: string) => void;

@@ -1,6 +1,6 @@
 /** Splits text into words by Unicode Standard Annex #29, with the result of Lucene's tokenizer. */
 
-import * as C from "./character-classes.js";
+import * as C from "./character-classes.ts";
 
 /** A longer word is split, in UTF-16 code units. */
 const TOKEN_LENGTH_MAX = 255;

@@ -1,4 +1,4 @@
-import { SearchSyntaxError } from "./query.js";
+import { SearchSyntaxError } from "./query.ts";
 
 export type TokenKind =
   | "and"

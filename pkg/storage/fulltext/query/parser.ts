@@ -1,10 +1,10 @@
 /** Lucene's classic query syntax, with OR as the default operator and leading wildcards allowed. */
 
-import type { Analyzer } from "../analysis/analyzers.js";
-import { FULLTEXT_LIMITS } from "../limits.js";
-import { lex, removeEscapes, syntaxError, type Token, type TokenKind } from "./lexer.js";
-import { type Clause, type Query, SearchSyntaxError } from "./query.js";
-import { type Bound, QueryBuilder } from "./query-builder.js";
+import type { Analyzer } from "../analysis/analyzers.ts";
+import { FULLTEXT_LIMITS } from "../limits.ts";
+import { lex, removeEscapes, syntaxError, type Token, type TokenKind } from "./lexer.ts";
+import { type Clause, type Query, SearchSyntaxError } from "./query.ts";
+import { type Bound, QueryBuilder } from "./query-builder.ts";
 
 /** Undefined stands for every property of the index. */
 type Field = string | undefined;

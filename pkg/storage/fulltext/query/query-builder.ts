@@ -1,11 +1,11 @@
-import { type Analyzer, termsOf } from "../analysis/analyzers.js";
-import { FULLTEXT_LIMITS } from "../limits.js";
-import { LAST_CHARACTER, prefixRange, successor } from "../postings.js";
-import { similarityTo } from "./edit-distance.js";
-import { type PatternQuery, type Query, SearchSyntaxError } from "./query.js";
-import { compileRegexp } from "./regexp.js";
-import { Automata } from "./regexp-automata.js";
-import { compileWildcard } from "./wildcard.js";
+import { type Analyzer, termsOf } from "../analysis/analyzers.ts";
+import { FULLTEXT_LIMITS } from "../limits.ts";
+import { LAST_CHARACTER, prefixRange, successor } from "../postings.ts";
+import { similarityTo } from "./edit-distance.ts";
+import { type PatternQuery, type Query, SearchSyntaxError } from "./query.ts";
+import { compileRegexp } from "./regexp.ts";
+import { Automata } from "./regexp-automata.ts";
+import { compileWildcard } from "./wildcard.ts";
 
 export interface Bound {
   readonly term: string;

@@ -1,4 +1,4 @@
-import type { TermRange } from "../postings.js";
+import type { TermRange } from "../postings.ts";
 
 /** A parsed search string. `field` is -1 for a property that the index does not have. */
 export type Query =

@@ -4,8 +4,8 @@
  * intersection need no special treatment.
  */
 
-import { FULLTEXT_LIMITS } from "../limits.js";
-import { SearchSyntaxError } from "./query.js";
+import { FULLTEXT_LIMITS } from "../limits.ts";
+import { SearchSyntaxError } from "./query.ts";
 
 export interface Language {
   readonly id: number;

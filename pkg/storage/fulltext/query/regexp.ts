@@ -1,8 +1,8 @@
 /** The regular expressions of Lucene, which always match a whole term. */
 
-import { FULLTEXT_LIMITS } from "../limits.js";
-import { SearchSyntaxError } from "./query.js";
-import type { Automata, Language } from "./regexp-automata.js";
+import { FULLTEXT_LIMITS } from "../limits.ts";
+import { SearchSyntaxError } from "./query.ts";
+import type { Automata, Language } from "./regexp-automata.ts";
 
 /** Pairs of a first and a last character. */
 const CLASSES: Readonly<Record<string, string>> = { d: "09", s: "\t\n\r\r  ", w: "09AZ__az" };

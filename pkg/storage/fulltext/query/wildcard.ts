@@ -1,6 +1,6 @@
-import type { Analyzer } from "../analysis/analyzers.js";
-import { prefixRange } from "../postings.js";
-import type { PatternQuery } from "./query.js";
+import type { Analyzer } from "../analysis/analyzers.ts";
+import { prefixRange } from "../postings.ts";
+import type { PatternQuery } from "./query.ts";
 
 const ANY_STRING = Symbol("*");
 const ANY_CHARACTER = Symbol("?");

@@ -1,6 +1,6 @@
 /** BM25 with Lucene's parameters, and with its one-byte field lengths. */
 
-import type { FieldStatistics } from "../postings.js";
+import type { FieldStatistics } from "../postings.ts";
 
 const K1 = 1.2;
 const B = 0.75;

@@ -1,9 +1,9 @@
-import { InvariantViolation } from "../../../base/index.js";
-import { type Postings, successor } from "../postings.js";
-import type { Clause, PatternQuery, PhraseQuery, Query } from "../query/query.js";
-import { inverseFrequency, saturation } from "./bm25.js";
-import type { Budget, Pausable } from "./budget.js";
-import { type IndexView, isInRange } from "./index-view.js";
+import { InvariantViolation } from "../../../base/index.ts";
+import { type Postings, successor } from "../postings.ts";
+import type { Clause, PatternQuery, PhraseQuery, Query } from "../query/query.ts";
+import { inverseFrequency, saturation } from "./bm25.ts";
+import type { Budget, Pausable } from "./budget.ts";
+import { type IndexView, isInRange } from "./index-view.ts";
 import {
   DIFFERENCE,
   INTERSECTION,
@@ -13,8 +13,8 @@ import {
   merge,
   OPTIONAL,
   UNION,
-} from "./matches.js";
-import { PhraseMatcher } from "./phrase.js";
+} from "./matches.ts";
+import { PhraseMatcher } from "./phrase.ts";
 
 /** The cost of one read from the stored index, in the steps that `Budget` counts. */
 const READ_STEPS = 1_000;

@@ -1,5 +1,5 @@
-import { compareUtf8 } from "../../../base/index.js";
-import type { Analyzer } from "../analysis/analyzers.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import type { Analyzer } from "../analysis/analyzers.ts";
 import {
   type DocumentTexts,
   type FieldStatistics,
@@ -9,9 +9,9 @@ import {
   type PostingsSource,
   successor,
   type TermRange,
-} from "../postings.js";
-import { encodeLength } from "./bm25.js";
-import type { Budget, Pausable } from "./budget.js";
+} from "../postings.ts";
+import { encodeLength } from "./bm25.ts";
+import type { Budget, Pausable } from "./budget.ts";
 
 interface Posting {
   readonly key: number;

@@ -1,4 +1,4 @@
-import type { Budget } from "./budget.js";
+import type { Budget } from "./budget.ts";
 
 /** Documents with their scores, in key order. */
 export class Matches {

@@ -1,6 +1,6 @@
-import type { Postings } from "../postings.js";
-import type { PhraseQuery } from "../query/query.js";
-import type { Budget } from "./budget.js";
+import type { Postings } from "../postings.ts";
+import type { PhraseQuery } from "../query/query.ts";
+import type { Budget } from "./budget.ts";
 
 /** One term of a phrase, as a cursor over its documents and their positions. */
 class Slot {

@@ -1,4 +1,4 @@
-import type { Matches } from "./matches.js";
+import type { Matches } from "./matches.ts";
 
 export interface Hit {
   readonly key: number;

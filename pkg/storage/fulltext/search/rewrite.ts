@@ -4,12 +4,12 @@
  * both a fuzzy term and another clause match gets the document frequency of the first of them.
  */
 
-import { compareUtf8 } from "../../../base/index.js";
-import { FULLTEXT_LIMITS } from "../limits.js";
-import { prefixRange } from "../postings.js";
-import type { Clause, FuzzyQuery, Query } from "../query/query.js";
-import type { Budget, Pausable } from "./budget.js";
-import type { IndexView } from "./index-view.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import { FULLTEXT_LIMITS } from "../limits.ts";
+import { prefixRange } from "../postings.ts";
+import type { Clause, FuzzyQuery, Query } from "../query/query.ts";
+import type { Budget, Pausable } from "./budget.ts";
+import type { IndexView } from "./index-view.ts";
 
 const CANDIDATE_BYTES = 200;
 

@@ -1,11 +1,11 @@
-import type { Analyzer } from "../analysis/analyzers.js";
-import type { DocumentTexts, PostingsSource } from "../postings.js";
-import type { Query } from "../query/query.js";
-import { Budget, type Pausable, type SearchHost } from "./budget.js";
-import { Evaluator } from "./evaluator.js";
-import { IndexView, isInRange } from "./index-view.js";
-import { type Hit, rank } from "./ranking.js";
-import { Rewriter } from "./rewrite.js";
+import type { Analyzer } from "../analysis/analyzers.ts";
+import type { DocumentTexts, PostingsSource } from "../postings.ts";
+import type { Query } from "../query/query.ts";
+import { Budget, type Pausable, type SearchHost } from "./budget.ts";
+import { Evaluator } from "./evaluator.ts";
+import { IndexView, isInRange } from "./index-view.ts";
+import { type Hit, rank } from "./ranking.ts";
+import { Rewriter } from "./rewrite.ts";
 
 export interface SearchTarget {
   readonly source: PostingsSource;

@@ -1,6 +1,6 @@
-import type { Analyzer } from "../../fulltext/index.js";
-import { PostingsChecksum } from "./checksums.js";
-import { GAP } from "./layout.js";
+import type { Analyzer } from "../../fulltext/index.ts";
+import { PostingsChecksum } from "./checksums.ts";
+import { GAP } from "./layout.ts";
 
 /** Tokens are moved out of the JavaScript heap in such parts, because a property can have millions. */
 const PART_TOKENS = 4_096;

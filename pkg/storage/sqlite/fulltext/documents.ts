@@ -1,16 +1,16 @@
 /** Which entities a full-text index covers, and which of their strings. */
 
-import { ANALYZERS, type Analyzer, type DocumentTexts, textsOf } from "../../fulltext/index.js";
-import { verifyEdge, verifyNode } from "../../graph/records.js";
-import { definitionOf, isDefinition } from "../../index/definitions.js";
-import { analyzerOf } from "../../index/index-config.js";
-import type { EntityRecord } from "../../index/membership.js";
-import { labelsOf } from "../../index/schema-definition.js";
-import { isCorruption } from "../../integrity/corruption.js";
-import type { EntityKind } from "../../keyed-graph.js";
-import { limitedBy, type Prepare } from "../connection.js";
-import { PROPERTIES } from "../graph/stored-properties.js";
-import { labelKey } from "../graph/tokens.js";
+import { ANALYZERS, type Analyzer, type DocumentTexts, textsOf } from "../../fulltext/index.ts";
+import { verifyEdge, verifyNode } from "../../graph/records.ts";
+import { definitionOf, isDefinition } from "../../index/definitions.ts";
+import { analyzerOf } from "../../index/index-config.ts";
+import type { EntityRecord } from "../../index/membership.ts";
+import { labelsOf } from "../../index/schema-definition.ts";
+import { isCorruption } from "../../integrity/corruption.ts";
+import type { EntityKind } from "../../keyed-graph.ts";
+import { limitedBy, type Prepare } from "../connection.ts";
+import { PROPERTIES } from "../graph/stored-properties.ts";
+import { labelKey } from "../graph/tokens.ts";
 
 /** A row of the table `indexes`. */
 export interface IndexRow {

@@ -1,15 +1,15 @@
-import type { EntityRecord } from "../../index/membership.js";
-import { isCorruption } from "../../integrity/corruption.js";
-import { type Connection, type Prepare, statementCache } from "../connection.js";
-import { MODULUS, OCCURRENCE_SUM, textChecksum, tokenChecksum } from "./checksums.js";
+import type { EntityRecord } from "../../index/membership.ts";
+import { isCorruption } from "../../integrity/corruption.ts";
+import { type Connection, type Prepare, statementCache } from "../connection.ts";
+import { MODULUS, OCCURRENCE_SUM, textChecksum, tokenChecksum } from "./checksums.ts";
 import {
   type FulltextDefinition,
   fulltextDefinition,
   type IndexRow,
   indexedTexts,
-} from "./documents.js";
-import { type FulltextState, GAP, Rowids, readIndexState, tablesOf } from "./layout.js";
-import { tokenPages } from "./token-pages.js";
+} from "./documents.ts";
+import { type FulltextState, GAP, Rowids, readIndexState, tablesOf } from "./layout.ts";
+import { tokenPages } from "./token-pages.ts";
 
 /** What the rows of the entities that have been checked add up to. */
 interface Totals {

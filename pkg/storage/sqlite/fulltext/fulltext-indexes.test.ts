@@ -2,8 +2,8 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.js";
-import { canonicalText, labelsText } from "../../canonical.js";
+import { FIELDS, TextGenerator } from "../../../../test/support/fulltext/generator.ts";
+import { canonicalText, labelsText } from "../../canonical.ts";
 import {
   ANALYZERS,
   type Analyzer,
@@ -12,18 +12,18 @@ import {
   SearchSyntaxError,
   search,
   textsOf,
-} from "../../fulltext/index.js";
-import { edgeRecord, indexRecord, nodeRecord } from "../../graph/records.js";
-import { definitionText } from "../../index/definitions.js";
-import type { SchemaDefinition } from "../../index/schema-definition.js";
-import { checkRecords, noFindings } from "../../integrity/check-records.js";
-import { type Connection, openConnection } from "../connection.js";
-import { graphModel } from "../graph/graph-model.js";
-import { SqliteStore } from "../graph/sqlite-store.js";
-import { repairIndexes } from "../integrity/self-repair.js";
-import { SqliteContent } from "../integrity/sqlite-content.js";
-import { prepareSchema } from "../schema.js";
-import { FulltextReader } from "./fulltext-reader.js";
+} from "../../fulltext/index.ts";
+import { edgeRecord, indexRecord, nodeRecord } from "../../graph/records.ts";
+import { definitionText } from "../../index/definitions.ts";
+import type { SchemaDefinition } from "../../index/schema-definition.ts";
+import { checkRecords, noFindings } from "../../integrity/check-records.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import { graphModel } from "../graph/graph-model.ts";
+import { SqliteStore } from "../graph/sqlite-store.ts";
+import { repairIndexes } from "../integrity/self-repair.ts";
+import { SqliteContent } from "../integrity/sqlite-content.ts";
+import { prepareSchema } from "../schema.ts";
+import { FulltextReader } from "./fulltext-reader.ts";
 
 const ENGLISH = ANALYZERS.get("english") as Analyzer;
 const HOST = { grow: () => {}, shrink: () => {}, checkCancelled: () => {} };

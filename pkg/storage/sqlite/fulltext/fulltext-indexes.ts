@@ -1,10 +1,10 @@
-import type { Entry } from "../../../replication/ports/index.js";
-import type { EntityRecord } from "../../index/membership.js";
-import type { Connection } from "../connection.js";
-import type { BackgroundWork } from "../model.js";
-import { fulltextDefinition, type IndexRow } from "./documents.js";
-import { FulltextWriter } from "./index-writer.js";
-import { dropTables } from "./layout.js";
+import type { Entry } from "../../../replication/ports/index.ts";
+import type { EntityRecord } from "../../index/membership.ts";
+import type { Connection } from "../connection.ts";
+import type { BackgroundWork } from "../model.ts";
+import { fulltextDefinition, type IndexRow } from "./documents.ts";
+import { FulltextWriter } from "./index-writer.ts";
+import { dropTables } from "./layout.ts";
 
 /** Indexing this much text takes about 100 ms. */
 const SHORT_BYTES_MAX = 512 * 1024;

@@ -1,10 +1,10 @@
-import { corruptionError, guardRead } from "../../integrity/corruption.js";
-import type { FulltextIndex } from "../../keyed-graph.js";
-import { plainName } from "../../values/index.js";
-import { type Connection, type Prepare, statementCache } from "../connection.js";
-import { fulltextDefinition, type IndexRow } from "./documents.js";
-import { readIndexState } from "./layout.js";
-import { StoredPostings } from "./stored-postings.js";
+import { corruptionError, guardRead } from "../../integrity/corruption.ts";
+import type { FulltextIndex } from "../../keyed-graph.ts";
+import { plainName } from "../../values/index.ts";
+import { type Connection, type Prepare, statementCache } from "../connection.ts";
+import { fulltextDefinition, type IndexRow } from "./documents.ts";
+import { readIndexState } from "./layout.ts";
+import { StoredPostings } from "./stored-postings.ts";
 
 /** Opens the full-text indexes in the snapshot that a connection holds. */
 export class FulltextReader {

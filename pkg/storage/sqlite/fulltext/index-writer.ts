@@ -1,9 +1,9 @@
-import { encodeLength, type FieldStatistics } from "../../fulltext/index.js";
-import type { EntityRecord } from "../../index/membership.js";
-import { type Connection, type Prepare, statementCache } from "../connection.js";
-import { analyzeField } from "./analyzed-field.js";
-import { textChecksum } from "./checksums.js";
-import { type FulltextDefinition, indexedTexts, scanDocuments } from "./documents.js";
+import { encodeLength, type FieldStatistics } from "../../fulltext/index.ts";
+import type { EntityRecord } from "../../index/membership.ts";
+import { type Connection, type Prepare, statementCache } from "../connection.ts";
+import { analyzeField } from "./analyzed-field.ts";
+import { textChecksum } from "./checksums.ts";
+import { type FulltextDefinition, indexedTexts, scanDocuments } from "./documents.ts";
 import {
   createTables,
   dropTables,
@@ -14,7 +14,7 @@ import {
   readIndexState,
   tablesOf,
   tokenEncoder,
-} from "./layout.js";
+} from "./layout.ts";
 
 /** Buffered changes are written once they have this many characters, or at the commit. */
 const BUFFER_CHARS_MAX = 256 * 1024;

@@ -7,8 +7,8 @@
  */
 
 import { crc32 } from "node:zlib";
-import { type FieldStatistics, NORMS, type TermRange } from "../../fulltext/index.js";
-import type { Connection } from "../connection.js";
+import { type FieldStatistics, NORMS, type TermRange } from "../../fulltext/index.ts";
+import type { Connection } from "../connection.ts";
 
 export interface FulltextTables {
   readonly postings: string;

@@ -5,10 +5,10 @@ import {
   type Postings,
   type PostingsSource,
   type TermRange,
-} from "../../fulltext/index.js";
-import { guardRead } from "../../integrity/corruption.js";
-import type { Prepare } from "../connection.js";
-import { type FulltextDefinition, scanDocuments } from "./documents.js";
+} from "../../fulltext/index.ts";
+import { guardRead } from "../../integrity/corruption.ts";
+import type { Prepare } from "../connection.ts";
+import { type FulltextDefinition, scanDocuments } from "./documents.ts";
 import {
   type FulltextState,
   type FulltextTables,
@@ -16,8 +16,8 @@ import {
   tablesOf,
   termOf,
   tokenRange,
-} from "./layout.js";
-import { type TokenRow, tokenPages } from "./token-pages.js";
+} from "./layout.ts";
+import { type TokenRow, tokenPages } from "./token-pages.ts";
 
 const PAGE_ROWS = 16_384;
 const PAGE_DOCUMENTS = 256;

@@ -1,8 +1,8 @@
-import { compareUtf8 } from "../../../base/index.js";
-import type { TermRange } from "../../fulltext/index.js";
-import { corruptionError } from "../../integrity/corruption.js";
-import type { Statement } from "../connection.js";
-import { afterToken } from "./layout.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import type { TermRange } from "../../fulltext/index.ts";
+import { corruptionError } from "../../integrity/corruption.ts";
+import type { Statement } from "../connection.ts";
+import { afterToken } from "./layout.ts";
 
 /** A page ends once it covers about this many postings. */
 const PAGE_POSTINGS = 32_768;

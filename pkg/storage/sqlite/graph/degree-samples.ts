@@ -1,7 +1,7 @@
-import type { Key } from "../../keyed-graph.js";
-import type { Connection } from "../connection.js";
-import { unlessCorrupt } from "./keyed-records.js";
-import { type Counts, isCurrent, positions, type Remembered, sampleNodes } from "./sampling.js";
+import type { Key } from "../../keyed-graph.ts";
+import type { Connection } from "../connection.ts";
+import { unlessCorrupt } from "./keyed-records.ts";
+import { type Counts, isCurrent, positions, type Remembered, sampleNodes } from "./sampling.ts";
 
 const EDGES_SAMPLED = 256;
 /** Fewer sampled relationships than this say little about their share. */

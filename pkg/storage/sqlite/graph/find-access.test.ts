@@ -2,18 +2,18 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { expect, it, onTestFinished } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { seededRandom } from "../../../../test/support/index.js";
-import type { JsonValue } from "../../../base/index.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import { seededRandom } from "../../../../test/support/index.ts";
+import type { JsonValue } from "../../../base/index.ts";
 import {
   createMemoryStorage,
   LEVEL_NEWEST,
   type NodeQuery,
   type Operation,
   openSqliteStorage,
-} from "../../index.js";
-import { openConnection } from "../connection.js";
-import { SqliteReader } from "./sqlite-reader.js";
+} from "../../index.ts";
+import { openConnection } from "../connection.ts";
+import { SqliteReader } from "./sqlite-reader.ts";
 
 const LONG = "x".repeat(200);
 const VALUES: readonly JsonValue[] = [

@@ -1,17 +1,17 @@
-import { valueKey } from "../../canonical.js";
-import type { NodeQuery, PropertyRange } from "../../graph/graph.js";
-import { numberOf } from "../../graph/select-nodes.js";
-import { isDefinition, isOnRelationships } from "../../index/definitions.js";
-import { orderedBy } from "../../index/range-key.js";
+import { valueKey } from "../../canonical.ts";
+import type { NodeQuery, PropertyRange } from "../../graph/graph.ts";
+import { numberOf } from "../../graph/select-nodes.ts";
+import { isDefinition, isOnRelationships } from "../../index/definitions.ts";
+import { orderedBy } from "../../index/range-key.ts";
 import {
   fromStored,
   parseTemporal,
   SORT_KEY_BYTES_KEPT,
   sortKey,
   type Value,
-} from "../../values/index.js";
-import { isNumeric } from "../../values/numbers.js";
-import type { ReadableEntries } from "./index-entries.js";
+} from "../../values/index.ts";
+import { isNumeric } from "../../values/numbers.ts";
+import type { ReadableEntries } from "./index-entries.ts";
 
 /** Index entries that include every node which a `NodeQuery` matches. */
 export interface IndexAccess {

@@ -1,6 +1,6 @@
-import { closingQuote } from "../../../base/bytes.js";
-import type { FloatRun } from "../../cache/cached-records.js";
-import { HEADER_BYTES } from "./stored-properties.js";
+import { closingQuote } from "../../../base/bytes.ts";
+import type { FloatRun } from "../../cache/cached-records.ts";
+import { HEADER_BYTES } from "./stored-properties.ts";
 
 const QUOTE = 0x22;
 const LIST_END = 0x5d;

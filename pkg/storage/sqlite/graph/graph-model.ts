@@ -1,12 +1,12 @@
-import { GraphRules } from "../../graph/graph-rules.js";
-import { checkRecords } from "../../integrity/check-records.js";
-import { inspectContent } from "../../integrity/inspect-content.js";
-import { repairStore } from "../integrity/repair.js";
-import { SqliteContent } from "../integrity/sqlite-content.js";
-import { INTEGER_KEY_LAYOUT } from "../layout-versions.js";
-import type { SqliteModel } from "../model.js";
-import { indexMaintenance } from "./index-entries.js";
-import { SqliteStore } from "./sqlite-store.js";
+import { GraphRules } from "../../graph/graph-rules.ts";
+import { checkRecords } from "../../integrity/check-records.ts";
+import { inspectContent } from "../../integrity/inspect-content.ts";
+import { repairStore } from "../integrity/repair.ts";
+import { SqliteContent } from "../integrity/sqlite-content.ts";
+import { INTEGER_KEY_LAYOUT } from "../layout-versions.ts";
+import type { SqliteModel } from "../model.ts";
+import { indexMaintenance } from "./index-entries.ts";
+import { SqliteStore } from "./sqlite-store.ts";
 
 /**
  * A record's hash covers its public id and content. The integer columns are local to the file and

@@ -1,8 +1,8 @@
-import type { ByteBudget, Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { type CacheTuning, ReadCache } from "../../cache/read-cache.js";
-import type { GraphSource } from "../../graph-source.js";
-import { type Connection, openConnection, type Statement } from "../connection.js";
+import type { ByteBudget, Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { type CacheTuning, ReadCache } from "../../cache/read-cache.ts";
+import type { GraphSource } from "../../graph-source.ts";
+import { type Connection, openConnection, type Statement } from "../connection.ts";
 import {
   admitSnapshot,
   type ConnectionBudgets,
@@ -10,8 +10,8 @@ import {
   idleConnectionsMax,
   type SnapshotHolder,
   withConnectionMemory,
-} from "../connection-memory.js";
-import { SqliteSource } from "./sqlite-source.js";
+} from "../connection-memory.ts";
+import { SqliteSource } from "./sqlite-source.ts";
 
 /** A read snapshot of the graph at `position`, valid until it is closed. */
 export interface GraphSnapshot {

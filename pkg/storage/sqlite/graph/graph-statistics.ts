@@ -1,14 +1,14 @@
-import type { GraphSource } from "../../graph-source.js";
-import { definitionOf, isDefinition } from "../../index/definitions.js";
-import { orderedBy } from "../../index/range-key.js";
-import { guardRead } from "../../integrity/corruption.js";
-import type { EntityKind, SearchIndex, Statistics } from "../../keyed-graph.js";
-import { isUnescaped, plainName } from "../../values/index.js";
-import type { Connection } from "../connection.js";
-import { DegreeSamples } from "./degree-samples.js";
-import { IndexList, type ReadableEntries } from "./index-entries.js";
-import type { TokenKind } from "./tokens.js";
-import { ValueSamples } from "./value-samples.js";
+import type { GraphSource } from "../../graph-source.ts";
+import { definitionOf, isDefinition } from "../../index/definitions.ts";
+import { orderedBy } from "../../index/range-key.ts";
+import { guardRead } from "../../integrity/corruption.ts";
+import type { EntityKind, SearchIndex, Statistics } from "../../keyed-graph.ts";
+import { isUnescaped, plainName } from "../../values/index.ts";
+import type { Connection } from "../connection.ts";
+import { DegreeSamples } from "./degree-samples.ts";
+import { IndexList, type ReadableEntries } from "./index-entries.ts";
+import type { TokenKind } from "./tokens.ts";
+import { ValueSamples } from "./value-samples.ts";
 
 /** Index entries that are read to estimate how many share a key. */
 const SAMPLE = 2_000;

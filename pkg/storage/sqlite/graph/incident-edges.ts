@@ -1,4 +1,4 @@
-import { limitedBy } from "../connection.js";
+import { limitedBy } from "../connection.ts";
 
 const INCIDENT = `SELECT id FROM edges WHERE source = @node
   UNION ALL SELECT id FROM edges WHERE target = @node AND source <> @node`;

@@ -1,22 +1,22 @@
 import { crc32 } from "node:zlib";
-import { compareUtf8, type JsonObject } from "../../../base/index.js";
-import { isFeatureEnabled } from "../../apply/format-level.js";
-import type { IndexRecord } from "../../graph/records.js";
-import { entryKey, isOnRelationships } from "../../index/definitions.js";
-import type { EntityRecord } from "../../index/membership.js";
-import { orderedBy, rangeKey } from "../../index/range-key.js";
-import { BatchedInsert } from "../batched-insert.js";
+import { compareUtf8, type JsonObject } from "../../../base/index.ts";
+import { isFeatureEnabled } from "../../apply/format-level.ts";
+import type { IndexRecord } from "../../graph/records.ts";
+import { entryKey, isOnRelationships } from "../../index/definitions.ts";
+import type { EntityRecord } from "../../index/membership.ts";
+import { orderedBy, rangeKey } from "../../index/range-key.ts";
+import { BatchedInsert } from "../batched-insert.ts";
 import {
   type Connection,
   limitedBy,
   type Prepare,
   type Statement,
   statementCache,
-} from "../connection.js";
-import { FulltextIndexes } from "../fulltext/fulltext-indexes.js";
-import type { BackgroundWork } from "../model.js";
-import { IndexedEntities } from "./indexed-entities.js";
-import { propertiesText } from "./stored-properties.js";
+} from "../connection.ts";
+import { FulltextIndexes } from "../fulltext/fulltext-indexes.ts";
+import type { BackgroundWork } from "../model.ts";
+import { IndexedEntities } from "./indexed-entities.ts";
+import { propertiesText } from "./stored-properties.ts";
 
 export interface BackfillSizes {
   /**

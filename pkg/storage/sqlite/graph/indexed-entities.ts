@@ -1,10 +1,10 @@
 /** Reads the nodes or relationships that an index covers, for its backfill. */
 
-import type { JsonObject } from "../../../base/index.js";
-import { isOnRelationships } from "../../index/definitions.js";
-import { limitedBy, type Statement } from "../connection.js";
-import { propertiesText, type StoredProperties } from "./stored-properties.js";
-import { labelKey, typeKey } from "./tokens.js";
+import type { JsonObject } from "../../../base/index.ts";
+import { isOnRelationships } from "../../index/definitions.ts";
+import { limitedBy, type Statement } from "../connection.ts";
+import { propertiesText, type StoredProperties } from "./stored-properties.ts";
+import { labelKey, typeKey } from "./tokens.ts";
 
 type Index = { readonly label: string; readonly property: string };
 

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { seededNumbers } from "../../../database/session/cypher/seeded.js";
-import { KeyCache } from "./key-cache.js";
+import { seededNumbers } from "../../../database/session/cypher/seeded.ts";
+import { KeyCache } from "./key-cache.ts";
 
 it.each([
   ["nearly all keys while they fit", 2 ** 24, 0.999, 1],

@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import type { ChangedKeys, ChangePosition } from "../../keyed-graph.js";
-import type { Connection, Statement } from "../connection.js";
+import type { ChangedKeys, ChangePosition } from "../../keyed-graph.ts";
+import type { Connection, Statement } from "../connection.ts";
 
 /**
  * The local keys that commits have changed. The read cache follows this table, whose rows are

@@ -1,4 +1,4 @@
-import type { Connection, Statement } from "../connection.js";
+import type { Connection, Statement } from "../connection.ts";
 
 type Table = "nodes" | "edges";
 

@@ -1,5 +1,5 @@
-import { corruptionError } from "../../integrity/corruption.js";
-import type { Key } from "../../keyed-graph.js";
+import { corruptionError } from "../../integrity/corruption.ts";
+import type { Key } from "../../keyed-graph.ts";
 
 /**
  * Wraps a query of integers, so that it returns them row after row in one string. That costs a

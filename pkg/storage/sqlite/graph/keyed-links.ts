@@ -1,11 +1,11 @@
-import type { LinkSource } from "../../cache/cached-links.js";
-import { linkArrays } from "../../cache/link-page.js";
-import { corruptionError, guardRead } from "../../integrity/corruption.js";
-import { ANY_TYPE, type Key, type Links } from "../../keyed-graph.js";
-import type { Connection, Statement } from "../connection.js";
-import { keyList, parseKeys } from "./key-list.js";
-import { unlessCorrupt } from "./keyed-records.js";
-import { linkChecksum } from "./link-checksum.js";
+import type { LinkSource } from "../../cache/cached-links.ts";
+import { linkArrays } from "../../cache/link-page.ts";
+import { corruptionError, guardRead } from "../../integrity/corruption.ts";
+import { ANY_TYPE, type Key, type Links } from "../../keyed-graph.ts";
+import type { Connection, Statement } from "../connection.ts";
+import { keyList, parseKeys } from "./key-list.ts";
+import { unlessCorrupt } from "./keyed-records.ts";
+import { linkChecksum } from "./link-checksum.ts";
 
 /** The first read of a node is small, so that a statement that needs one relationship stays cheap. */
 const FIRST_READ = 64;

@@ -1,8 +1,8 @@
-import type { MemberSource } from "../../cache/cached-vectors.js";
-import { corruptionError, guardRead } from "../../integrity/corruption.js";
-import type { Key } from "../../keyed-graph.js";
-import type { Prepare } from "../connection.js";
-import { linkChecksum } from "./link-checksum.js";
+import type { MemberSource } from "../../cache/cached-vectors.ts";
+import { corruptionError, guardRead } from "../../integrity/corruption.ts";
+import type { Key } from "../../keyed-graph.ts";
+import type { Prepare } from "../connection.ts";
+import { linkChecksum } from "./link-checksum.ts";
 
 const NEXT_NODE = "SELECT min(node) FROM node_labels WHERE label = ? AND node >= ?";
 const NODES =

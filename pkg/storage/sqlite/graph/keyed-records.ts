@@ -1,14 +1,14 @@
-import type { Entity, FloatVisitor, RecordSource, Visitor } from "../../cache/cached-records.js";
-import { contentHash } from "../../canonical.js";
-import { verifyEdge, verifyNode } from "../../graph/records.js";
-import { corruptionError, guardRead, isCorruption } from "../../integrity/corruption.js";
-import type { Key, KeyedEdge, SourceNode } from "../../keyed-graph.js";
-import type { Connection, Statement } from "../connection.js";
-import { FloatRunFinder } from "./float-run.js";
-import { keyList, parseKeys } from "./key-list.js";
-import { linkChecksum } from "./link-checksum.js";
-import { type PackedProperties, unseal, unsealAt } from "./sealed-properties.js";
-import { propertiesText, SEALED_MARKER, type StoredProperties } from "./stored-properties.js";
+import type { Entity, FloatVisitor, RecordSource, Visitor } from "../../cache/cached-records.ts";
+import { contentHash } from "../../canonical.ts";
+import { verifyEdge, verifyNode } from "../../graph/records.ts";
+import { corruptionError, guardRead, isCorruption } from "../../integrity/corruption.ts";
+import type { Key, KeyedEdge, SourceNode } from "../../keyed-graph.ts";
+import type { Connection, Statement } from "../connection.ts";
+import { FloatRunFinder } from "./float-run.ts";
+import { keyList, parseKeys } from "./key-list.ts";
+import { linkChecksum } from "./link-checksum.ts";
+import { type PackedProperties, unseal, unsealAt } from "./sealed-properties.ts";
+import { propertiesText, SEALED_MARKER, type StoredProperties } from "./stored-properties.ts";
 
 /** A record with larger properties is read only when a statement needs it. */
 const VISITED_BYTES_MAX = 4_096;
@@ -37,14 +37,17 @@ interface Table {
 
 /** A record as the text that its hash covers: kind, id, …, labels, properties and version. */
 class HashedText implements Entity {
+  readonly text: string;
+  readonly labels: readonly string[];
+  readonly properties: string;
   source: Key | undefined;
   target: Key | undefined;
 
-  constructor(
-    readonly text: string,
-    readonly labels: readonly string[],
-    readonly properties: string,
-  ) {}
+  constructor(text: string, labels: readonly string[], properties: string) {
+    this.text = text;
+    this.labels = labels;
+    this.properties = properties;
+  }
 
   get id(): string {
     return this.#field(1);

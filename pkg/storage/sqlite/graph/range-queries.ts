@@ -1,8 +1,8 @@
 /** The queries for one page of an ordered index. */
 
-import type { RangeEntry, RangeSeek } from "../../keyed-graph.js";
-import { limitedBy } from "../connection.js";
-import { keyList } from "./key-list.js";
+import type { RangeEntry, RangeSeek } from "../../keyed-graph.ts";
+import { limitedBy } from "../connection.ts";
+import { keyList } from "./key-list.ts";
 
 /** For the keys of the page's entities, and for its last entry if it is full. */
 type Queries = Readonly<Record<"keys" | "last", string>>;

@@ -2,17 +2,17 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { edgeRecord, indexRecord, nodeRecord } from "../../graph/records.js";
-import { definitionText } from "../../index/definitions.js";
-import { checkRecords, noFindings } from "../../integrity/check-records.js";
-import { sortKey } from "../../values/index.js";
-import { type Connection, openConnection } from "../connection.js";
-import { SqliteContent } from "../integrity/sqlite-content.js";
-import { prepareSchema } from "../schema.js";
-import { graphModel } from "./graph-model.js";
-import { SqliteSource } from "./sqlite-source.js";
-import { SqliteStore } from "./sqlite-store.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { edgeRecord, indexRecord, nodeRecord } from "../../graph/records.ts";
+import { definitionText } from "../../index/definitions.ts";
+import { checkRecords, noFindings } from "../../integrity/check-records.ts";
+import { sortKey } from "../../values/index.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import { SqliteContent } from "../integrity/sqlite-content.ts";
+import { prepareSchema } from "../schema.ts";
+import { graphModel } from "./graph-model.ts";
+import { SqliteSource } from "./sqlite-source.ts";
+import { SqliteStore } from "./sqlite-store.ts";
 
 const DEFINITION = {
   name: "i",

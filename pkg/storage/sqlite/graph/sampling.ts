@@ -1,5 +1,5 @@
-import type { Key } from "../../keyed-graph.js";
-import { type Connection, limitedBy } from "../connection.js";
+import type { Key } from "../../keyed-graph.ts";
+import { type Connection, limitedBy } from "../connection.ts";
 
 /** A label's nodes are sampled in this many runs of consecutive keys. */
 const RUNS = 32;

@@ -1,12 +1,12 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { randomVector } from "../../../../test/support/vector-model.js";
-import type { JsonObject } from "../../../base/index.js";
-import { canonicalText } from "../../canonical.js";
-import { edgeRecord, nodeRecord } from "../../graph/records.js";
-import { toVector, VectorUnpacker } from "../../values/index.js";
-import { sealedProperties, unseal } from "./sealed-properties.js";
-import { propertiesText } from "./stored-properties.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { randomVector } from "../../../../test/support/vector-model.ts";
+import type { JsonObject } from "../../../base/index.ts";
+import { canonicalText } from "../../canonical.ts";
+import { edgeRecord, nodeRecord } from "../../graph/records.ts";
+import { toVector, VectorUnpacker } from "../../values/index.ts";
+import { sealedProperties, unseal } from "./sealed-properties.ts";
+import { propertiesText } from "./stored-properties.ts";
 
 const random = seededRandom("seal");
 const floats = (length: number) => randomVector(random, length);

@@ -6,10 +6,10 @@
  */
 
 import { crc32 } from "node:zlib";
-import type { JsonObject, JsonValue } from "../../../base/index.js";
-import type { FloatRun } from "../../cache/cached-records.js";
-import type { EdgeRecord, NodeRecord } from "../../graph/records.js";
-import { FloatRunFinder } from "./float-run.js";
+import type { JsonObject, JsonValue } from "../../../base/index.ts";
+import type { FloatRun } from "../../cache/cached-records.ts";
+import type { EdgeRecord, NodeRecord } from "../../graph/records.ts";
+import { FloatRunFinder } from "./float-run.ts";
 import {
   floatsOf,
   propertiesText,
@@ -19,7 +19,7 @@ import {
   type StoredProperties,
   segmentsOf,
   storedProperties,
-} from "./stored-properties.js";
+} from "./stored-properties.ts";
 
 type Header = Omit<NodeRecord, "properties"> | Omit<EdgeRecord, "properties">;
 

@@ -1,14 +1,14 @@
-import { CachedHashedIds } from "../../cache/cached-hashed-ids.js";
-import { CachedLinks } from "../../cache/cached-links.js";
-import { CachedRecords } from "../../cache/cached-records.js";
-import { CachedSeeks } from "../../cache/cached-seeks.js";
-import { CachedVectors, type MemberSource } from "../../cache/cached-vectors.js";
-import type { ReadCache } from "../../cache/read-cache.js";
-import { FROM, LABELS, SOURCE, TARGET, TO } from "../../cache/record-page.js";
-import { valueKeyOfText } from "../../canonical.js";
-import type { GraphSource, RangeEntry, RangeSeek, SourceNode } from "../../graph-source.js";
-import { dimensionsOf, similarityOf } from "../../index/index-config.js";
-import { corruptionError, guardRead } from "../../integrity/corruption.js";
+import { CachedHashedIds } from "../../cache/cached-hashed-ids.ts";
+import { CachedLinks } from "../../cache/cached-links.ts";
+import { CachedRecords } from "../../cache/cached-records.ts";
+import { CachedSeeks } from "../../cache/cached-seeks.ts";
+import { CachedVectors, type MemberSource } from "../../cache/cached-vectors.ts";
+import type { ReadCache } from "../../cache/read-cache.ts";
+import { FROM, LABELS, SOURCE, TARGET, TO } from "../../cache/record-page.ts";
+import { valueKeyOfText } from "../../canonical.ts";
+import type { GraphSource, RangeEntry, RangeSeek, SourceNode } from "../../graph-source.ts";
+import { dimensionsOf, similarityOf } from "../../index/index-config.ts";
+import { corruptionError, guardRead } from "../../integrity/corruption.ts";
 import type {
   ChangedKeys,
   ChangePosition,
@@ -22,19 +22,19 @@ import type {
   SearchIndex,
   VectorColumn,
   VectorIndex,
-} from "../../keyed-graph.js";
-import { plainName } from "../../values/index.js";
-import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.js";
-import { FulltextReader } from "../fulltext/fulltext-reader.js";
-import { GraphStatistics } from "./graph-statistics.js";
-import { KeyChangeReader, type KeyChanges, LINK_FIELDS } from "./key-changes.js";
-import { keyList, parseKeys } from "./key-list.js";
-import { KeyedLinks } from "./keyed-links.js";
-import { labelMembers, typeMembers } from "./keyed-members.js";
-import { KeyedEdges, KeyedNodes, unlessCorrupt } from "./keyed-records.js";
-import { linkChecksum } from "./link-checksum.js";
-import { rangeQueries, rangeValues } from "./range-queries.js";
-import { type TokenKind, TokenReader } from "./tokens.js";
+} from "../../keyed-graph.ts";
+import { plainName } from "../../values/index.ts";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.ts";
+import { FulltextReader } from "../fulltext/fulltext-reader.ts";
+import { GraphStatistics } from "./graph-statistics.ts";
+import { KeyChangeReader, type KeyChanges, LINK_FIELDS } from "./key-changes.ts";
+import { keyList, parseKeys } from "./key-list.ts";
+import { KeyedLinks } from "./keyed-links.ts";
+import { labelMembers, typeMembers } from "./keyed-members.ts";
+import { KeyedEdges, KeyedNodes, unlessCorrupt } from "./keyed-records.ts";
+import { linkChecksum } from "./link-checksum.ts";
+import { rangeQueries, rangeValues } from "./range-queries.ts";
+import { type TokenKind, TokenReader } from "./tokens.ts";
 
 /** Keys that one page of a relationship scan covers at most, however few are of its type. */
 const EDGE_WINDOW = 32_768;

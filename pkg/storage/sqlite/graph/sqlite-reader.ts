@@ -1,5 +1,5 @@
-import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../../base/index.js";
-import type { User } from "../../../base/user-roles.js";
+import type { ForkedTerm, LogIndex, NewHistory, Position } from "../../../base/index.ts";
+import type { User } from "../../../base/user-roles.ts";
 import type {
   Change,
   EdgeQuery,
@@ -9,8 +9,8 @@ import type {
   NodeQuery,
   Page,
   PageSize,
-} from "../../graph/graph.js";
-import { checkChars, checkLimit, decodeCursor, takePage } from "../../graph/queries.js";
+} from "../../graph/graph.ts";
+import { checkChars, checkLimit, decodeCursor, takePage } from "../../graph/queries.ts";
 import {
   type EdgeRecord,
   type IndexRecord,
@@ -19,22 +19,22 @@ import {
   toGraphNode,
   verifyEdge,
   verifyNode,
-} from "../../graph/records.js";
-import { needsFullScan, remainingIds, selectNodes } from "../../graph/select-nodes.js";
-import { isDefinition } from "../../index/definitions.js";
-import { guardRead } from "../../integrity/corruption.js";
-import { sumContent } from "../../integrity/digest-sums.js";
-import { STORAGE_LIMITS } from "../../limits.js";
-import type { RowRecord } from "../../tables/row.js";
-import { decodeUser, USER_KEYSPACE } from "../../users/user.js";
-import { readChanges } from "../applied-rows.js";
-import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.js";
-import { readState } from "../schema.js";
-import { allTableRows, keyspaceTable } from "../tables/table-rows.js";
-import { chooseIndex, type IndexAccess } from "./find-access.js";
-import { IndexList } from "./index-entries.js";
-import { PROPERTIES, propertiesSql } from "./stored-properties.js";
-import { labelKey, typeKey } from "./tokens.js";
+} from "../../graph/records.ts";
+import { needsFullScan, remainingIds, selectNodes } from "../../graph/select-nodes.ts";
+import { isDefinition } from "../../index/definitions.ts";
+import { guardRead } from "../../integrity/corruption.ts";
+import { sumContent } from "../../integrity/digest-sums.ts";
+import { STORAGE_LIMITS } from "../../limits.ts";
+import type { RowRecord } from "../../tables/row.ts";
+import { decodeUser, USER_KEYSPACE } from "../../users/user.ts";
+import { readChanges } from "../applied-rows.ts";
+import { type Connection, limitedBy, type Prepare, statementCache } from "../connection.ts";
+import { readState } from "../schema.ts";
+import { allTableRows, keyspaceTable } from "../tables/table-rows.ts";
+import { chooseIndex, type IndexAccess } from "./find-access.ts";
+import { IndexList } from "./index-entries.ts";
+import { PROPERTIES, propertiesSql } from "./stored-properties.ts";
+import { labelKey, typeKey } from "./tokens.ts";
 
 /** Larger properties are selected as NULL, because even copying them would delay other requests. */
 const propertiesUpTo = (charsMax?: number): string =>

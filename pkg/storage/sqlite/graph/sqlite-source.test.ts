@@ -2,11 +2,11 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import type { EdgeFilter, GraphSource, SourceEdge } from "../../graph-source.js";
-import { openSqliteStorage } from "../../open-sqlite-storage.js";
-import type { SqliteStorage } from "../sqlite-storage.js";
-import { GraphSnapshots } from "./graph-snapshots.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import type { EdgeFilter, GraphSource, SourceEdge } from "../../graph-source.ts";
+import { openSqliteStorage } from "../../open-sqlite-storage.ts";
+import type { SqliteStorage } from "../sqlite-storage.ts";
+import { GraphSnapshots } from "./graph-snapshots.ts";
 
 let folder: string;
 let storage: SqliteStorage;

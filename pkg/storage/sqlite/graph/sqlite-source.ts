@@ -1,8 +1,8 @@
-import type { EngineState } from "../../apply/state-engine.js";
-import { ReadCache } from "../../cache/read-cache.js";
-import { valueKeyOfText } from "../../canonical.js";
-import { edgeKey, nodeKey } from "../../graph/command-keys.js";
-import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../../graph/records.js";
+import type { EngineState } from "../../apply/state-engine.ts";
+import { ReadCache } from "../../cache/read-cache.ts";
+import { valueKeyOfText } from "../../canonical.ts";
+import { edgeKey, nodeKey } from "../../graph/command-keys.ts";
+import { type EdgeRecord, type NodeRecord, verifyEdge, verifyNode } from "../../graph/records.ts";
 import type {
   BackfillProgress,
   EdgeFilter,
@@ -17,25 +17,25 @@ import type {
   SourceIndex,
   SourceNode,
   ValueSeek,
-} from "../../graph-source.js";
-import { definitionOf, isDefinition, isOnRelationships } from "../../index/definitions.js";
-import { orderedBy } from "../../index/range-key.js";
-import type { SchemaDefinition } from "../../index/schema-definition.js";
-import { guardRead } from "../../integrity/corruption.js";
-import { isUnescaped, plainName, storedName } from "../../values/index.js";
+} from "../../graph-source.ts";
+import { definitionOf, isDefinition, isOnRelationships } from "../../index/definitions.ts";
+import { orderedBy } from "../../index/range-key.ts";
+import type { SchemaDefinition } from "../../index/schema-definition.ts";
+import { guardRead } from "../../integrity/corruption.ts";
+import { isUnescaped, plainName, storedName } from "../../values/index.ts";
 import {
   type Connection,
   limitedBy,
   type Prepare,
   type Statement,
   statementCache,
-} from "../connection.js";
-import { fulltextPercent } from "../fulltext/fulltext-reader.js";
-import { readState } from "../schema.js";
-import { IndexList, type ReadableEntries } from "./index-entries.js";
-import { SqliteKeyedGraph } from "./sqlite-keyed-graph.js";
-import { PROPERTIES, propertiesSql } from "./stored-properties.js";
-import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.js";
+} from "../connection.ts";
+import { fulltextPercent } from "../fulltext/fulltext-reader.ts";
+import { readState } from "../schema.ts";
+import { IndexList, type ReadableEntries } from "./index-entries.ts";
+import { SqliteKeyedGraph } from "./sqlite-keyed-graph.ts";
+import { PROPERTIES, propertiesSql } from "./stored-properties.ts";
+import { labelKey, type TokenKind, TokenReader, typeKey } from "./tokens.ts";
 
 const NODE = `id, labels, ${PROPERTIES}, version, hash`;
 const EDGE = `id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;

@@ -1,14 +1,14 @@
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { edgeRecord, nodeRecord } from "../../graph/records.js";
-import { checkRecords, noFindings } from "../../integrity/check-records.js";
-import type { Connection } from "../connection.js";
-import { SqliteContent } from "../integrity/sqlite-content.js";
-import { prepareSchema } from "../schema.js";
-import { graphModel } from "./graph-model.js";
-import { SqliteReader } from "./sqlite-reader.js";
-import { SqliteStore } from "./sqlite-store.js";
-import { definePropertiesText } from "./stored-properties.js";
+import { edgeRecord, nodeRecord } from "../../graph/records.ts";
+import { checkRecords, noFindings } from "../../integrity/check-records.ts";
+import type { Connection } from "../connection.ts";
+import { SqliteContent } from "../integrity/sqlite-content.ts";
+import { prepareSchema } from "../schema.ts";
+import { graphModel } from "./graph-model.ts";
+import { SqliteReader } from "./sqlite-reader.ts";
+import { SqliteStore } from "./sqlite-store.ts";
+import { definePropertiesText } from "./stored-properties.ts";
 
 let connection: Connection;
 let store: SqliteStore;

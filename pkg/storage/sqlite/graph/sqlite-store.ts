@@ -1,9 +1,9 @@
-import { invariant } from "../../../base/index.js";
-import { nameOfKey } from "../../../replication/ports/index.js";
-import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
-import { valueKey } from "../../canonical.js";
-import type { CheckEdges, CheckNodes } from "../../graph/graph.js";
-import type { GraphStore } from "../../graph/graph-rules.js";
+import { invariant } from "../../../base/index.ts";
+import { nameOfKey } from "../../../replication/ports/index.ts";
+import { processMemoryPlan } from "../../../runtime/node/process-memory.ts";
+import { valueKey } from "../../canonical.ts";
+import type { CheckEdges, CheckNodes } from "../../graph/graph.ts";
+import type { GraphStore } from "../../graph/graph-rules.ts";
 import {
   type EdgeRecord,
   type IndexRecord,
@@ -13,36 +13,36 @@ import {
   verifyEdge,
   verifyIndex,
   verifyNode,
-} from "../../graph/records.js";
-import { upToChars } from "../../graph/write-set.js";
+} from "../../graph/records.ts";
+import { upToChars } from "../../graph/write-set.ts";
 import {
   definitionOf,
   hasSameEntries,
   isConstraint,
   isDefinition,
   isIndexOf,
-} from "../../index/definitions.js";
-import type { ParsedKey, StoredRecord } from "../../integrity/stored-record.js";
-import { replaceRow } from "../../tables/replace-row.js";
-import { BatchedInsert } from "../batched-insert.js";
+} from "../../index/definitions.ts";
+import type { ParsedKey, StoredRecord } from "../../integrity/stored-record.ts";
+import { replaceRow } from "../../tables/replace-row.ts";
+import { BatchedInsert } from "../batched-insert.ts";
 import {
   type Connection,
   limitedBy,
   type Prepare,
   type Statement,
   statementCache,
-} from "../connection.js";
-import { selfRepairRecord } from "../integrity/self-repair-record.js";
-import { TableRows } from "../tables/table-rows.js";
-import { incidentIds } from "./incident-edges.js";
-import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.js";
-import { KeyCache } from "./key-cache.js";
-import { KeyChangeWriter } from "./key-changes.js";
-import { KeyCounters } from "./key-counters.js";
-import { linkChecksum } from "./link-checksum.js";
-import { sealedProperties } from "./sealed-properties.js";
-import { PROPERTIES } from "./stored-properties.js";
-import { labelKey, TokenWriter, typeKey } from "./tokens.js";
+} from "../connection.ts";
+import { selfRepairRecord } from "../integrity/self-repair-record.ts";
+import { TableRows } from "../tables/table-rows.ts";
+import { incidentIds } from "./incident-edges.ts";
+import { type BackfillSizes, IndexEntries, type StoredIndex } from "./index-entries.ts";
+import { KeyCache } from "./key-cache.ts";
+import { KeyChangeWriter } from "./key-changes.ts";
+import { KeyCounters } from "./key-counters.ts";
+import { linkChecksum } from "./link-checksum.ts";
+import { sealedProperties } from "./sealed-properties.ts";
+import { PROPERTIES } from "./stored-properties.ts";
+import { labelKey, TokenWriter, typeKey } from "./tokens.ts";
 
 const EDGE = `key, source, token, target, id, from_id AS "from", to_id AS "to", type, ${PROPERTIES}, version, hash`;
 

@@ -4,13 +4,13 @@ import { join } from "node:path";
 import Database from "better-sqlite3";
 import * as fc from "fast-check";
 import { expect, onTestFinished, test } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { NO_POSITION } from "../../../base/index.js";
-import { isValidContent } from "../../../replication/ports/index.js";
-import { canonicalText } from "../../canonical.js";
-import { createMemoryStorage } from "../../memory/memory-storage.js";
-import { openSqliteStorage } from "../../open-sqlite-storage.js";
-import { propertiesText, SEAL_BYTES, storedProperties } from "./stored-properties.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import { NO_POSITION } from "../../../base/index.ts";
+import { isValidContent } from "../../../replication/ports/index.ts";
+import { canonicalText } from "../../canonical.ts";
+import { createMemoryStorage } from "../../memory/memory-storage.ts";
+import { openSqliteStorage } from "../../open-sqlite-storage.ts";
+import { propertiesText, SEAL_BYTES, storedProperties } from "./stored-properties.ts";
 
 const doubles = (length: number) => Array.from({ length }, (_, at) => Math.sin(at + 1));
 

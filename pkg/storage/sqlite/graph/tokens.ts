@@ -1,6 +1,6 @@
 import { crc32 } from "node:zlib";
-import { corruptionError } from "../../integrity/corruption.js";
-import type { Connection, Statement } from "../connection.js";
+import { corruptionError } from "../../integrity/corruption.ts";
+import type { Connection, Statement } from "../connection.ts";
 
 export type TokenKind = "label" | "type";
 

@@ -1,7 +1,7 @@
-import { parseStoredMap, sampleKey } from "../../values/index.js";
-import type { Connection } from "../connection.js";
-import { KeyedNodes, unlessCorrupt } from "./keyed-records.js";
-import { type Counts, isCurrent, type Remembered, sampleNodes } from "./sampling.js";
+import { parseStoredMap, sampleKey } from "../../values/index.ts";
+import type { Connection } from "../connection.ts";
+import { KeyedNodes, unlessCorrupt } from "./keyed-records.ts";
+import { type Counts, isCurrent, type Remembered, sampleNodes } from "./sampling.ts";
 
 const SAMPLES_MAX = 1_000;
 

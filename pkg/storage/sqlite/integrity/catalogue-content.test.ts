@@ -3,13 +3,13 @@ import { tmpdir } from "node:os";
 import { join } from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, test } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import type { ObjectOperation, Replica } from "../../objects/catalogue.js";
-import { encodeObjectOperation } from "../../objects/commands.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import type { ObjectOperation, Replica } from "../../objects/catalogue.ts";
+import { encodeObjectOperation } from "../../objects/commands.ts";
 import {
   openObjectCatalogue,
   type SqliteObjectCatalogue,
-} from "../../objects/open-object-catalogue.js";
+} from "../../objects/open-object-catalogue.ts";
 
 let folder: string;
 let catalogue: SqliteObjectCatalogue;

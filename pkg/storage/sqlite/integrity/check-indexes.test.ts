@@ -9,13 +9,13 @@ import {
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { afterAll, beforeAll, expect, onTestFinished, test } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { seededRandom } from "../../../../test/support/index.js";
-import { isValidContent } from "../../../replication/ports/index.js";
-import { LEVEL_NEWEST, type Operation, openSqliteStorage } from "../../index.js";
-import { type Connection, openConnection } from "../connection.js";
-import { graphModel } from "../graph/graph-model.js";
-import { checkStore } from "./check-store.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { isValidContent } from "../../../replication/ports/index.ts";
+import { LEVEL_NEWEST, type Operation, openSqliteStorage } from "../../index.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import { graphModel } from "../graph/graph-model.ts";
+import { checkStore } from "./check-store.ts";
 
 const folder = mkdtempSync(join(tmpdir(), "check-indexes-"));
 const intact = join(folder, "intact.db");

@@ -1,8 +1,8 @@
-import { compareUtf8 } from "../../../base/index.js";
-import { corruptionError, isCorruption } from "../../integrity/corruption.js";
-import type { Connection } from "../connection.js";
-import { isBackfilled, type ReadableEntries } from "../graph/index-entries.js";
-import { EntrySum, type IndexEntry } from "./entry-sum.js";
+import { compareUtf8 } from "../../../base/index.ts";
+import { corruptionError, isCorruption } from "../../integrity/corruption.ts";
+import type { Connection } from "../connection.ts";
+import { isBackfilled, type ReadableEntries } from "../graph/index-entries.ts";
+import { EntrySum, type IndexEntry } from "./entry-sum.ts";
 
 /** The expected number of entries in each kind of secondary index. */
 export interface IndexEntryCounts {

@@ -1,9 +1,9 @@
-import type { EdgeRecord } from "../../graph/records.js";
-import { isSqliteCorruption } from "../../integrity/corruption.js";
-import type { Connection, Statement } from "../connection.js";
-import { linkChecksum } from "../graph/link-checksum.js";
-import { isValidToken, storedTokens, type TokenKind } from "../graph/tokens.js";
-import type { IndexSums } from "./check-indexes.js";
+import type { EdgeRecord } from "../../graph/records.ts";
+import { isSqliteCorruption } from "../../integrity/corruption.ts";
+import type { Connection, Statement } from "../connection.ts";
+import { linkChecksum } from "../graph/link-checksum.ts";
+import { isValidToken, storedTokens, type TokenKind } from "../graph/tokens.ts";
+import type { IndexSums } from "./check-indexes.ts";
 
 /** An end whose node is missing must not refer to another node. */
 const refersTo = (key: string, id: string): string =>

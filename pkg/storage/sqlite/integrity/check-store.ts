@@ -1,19 +1,19 @@
-import { NO_POSITION } from "../../../base/index.js";
-import type { ContentCheck } from "../../../replication/ports/index.js";
-import type { EngineState, StateRules } from "../../apply/state-engine.js";
-import { changesFloor } from "../../graph/queries.js";
+import { NO_POSITION } from "../../../base/index.ts";
+import type { ContentCheck } from "../../../replication/ports/index.ts";
+import type { EngineState, StateRules } from "../../apply/state-engine.ts";
+import { changesFloor } from "../../graph/queries.ts";
 import {
   type Findings,
   type IndexCheck,
   noFindings,
   recordCorruption,
-} from "../../integrity/check-records.js";
-import type { Pause } from "../../integrity/inspect-content.js";
-import { checkedRows } from "../applied-rows.js";
-import { storedChunks } from "../archived-ids.js";
-import type { Connection } from "../connection.js";
-import type { SqliteModel } from "../model.js";
-import { idempotencyWindow, readState } from "../schema.js";
+} from "../../integrity/check-records.ts";
+import type { Pause } from "../../integrity/inspect-content.ts";
+import { checkedRows } from "../applied-rows.ts";
+import { storedChunks } from "../archived-ids.ts";
+import type { Connection } from "../connection.ts";
+import type { SqliteModel } from "../model.ts";
+import { idempotencyWindow, readState } from "../schema.ts";
 
 /** `connection` must hold one read snapshot throughout. */
 export async function checkStore(

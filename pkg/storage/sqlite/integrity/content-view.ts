@@ -1,16 +1,16 @@
-import type { Position } from "../../../base/index.js";
+import type { Position } from "../../../base/index.ts";
 import {
   type ContentCheck,
   type ContentQuery,
   type ContentResults,
   StateMachineError,
-} from "../../../replication/ports/index.js";
-import type { StateRules } from "../../apply/state-engine.js";
-import { type Connection, openConnection } from "../connection.js";
-import type { SqliteModel } from "../model.js";
-import { readState } from "../schema.js";
-import { checkStore } from "./check-store.js";
-import { walGrowthGuard } from "./scrub-pace.js";
+} from "../../../replication/ports/index.ts";
+import type { StateRules } from "../../apply/state-engine.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import type { SqliteModel } from "../model.ts";
+import { readState } from "../schema.ts";
+import { checkStore } from "./check-store.ts";
+import { walGrowthGuard } from "./scrub-pace.ts";
 
 /** Small, because a scan reads most pages once and the thread never releases cache memory. */
 const CACHE_KIB = 512;

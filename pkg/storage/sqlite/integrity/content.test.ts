@@ -4,18 +4,18 @@ import { join } from "node:path";
 import { crc32 } from "node:zlib";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, describe, expect, test } from "vitest";
-import { Entries } from "../../../../test/contract/entries.js";
-import { settle, VirtualTime } from "../../../../test/support/index.js";
+import { Entries } from "../../../../test/contract/entries.ts";
+import { settle, VirtualTime } from "../../../../test/support/index.ts";
 import type {
   ComparableContent,
   ContentQuery,
   ContentSums,
-} from "../../../replication/ports/index.js";
-import { prefixHash } from "../../integrity/inspect-content.js";
-import { STORAGE_LIMITS } from "../../limits.js";
-import { createMemoryStorage } from "../../memory/memory-storage.js";
-import { openSqliteStorage } from "../../open-sqlite-storage.js";
-import type { Storage } from "../../storage.js";
+} from "../../../replication/ports/index.ts";
+import { prefixHash } from "../../integrity/inspect-content.ts";
+import { STORAGE_LIMITS } from "../../limits.ts";
+import { createMemoryStorage } from "../../memory/memory-storage.ts";
+import { openSqliteStorage } from "../../open-sqlite-storage.ts";
+import type { Storage } from "../../storage.ts";
 
 let folder: string;
 let path: string;

@@ -1,5 +1,5 @@
-import type { Connection } from "../connection.js";
-import { defineLinkChecksum, endKey } from "../graph/link-checksum.js";
+import type { Connection } from "../connection.ts";
+import { defineLinkChecksum, endKey } from "../graph/link-checksum.ts";
 import {
   isValidToken,
   labelKey,
@@ -8,7 +8,7 @@ import {
   type TokenKind,
   typeKey,
   writeToken,
-} from "../graph/tokens.js";
+} from "../graph/tokens.ts";
 
 /** Each node with each of its labels. A corrupt record may hold anything but a list of strings. */
 const LABELS = `nodes n, json_each(iif(json_valid(n.labels), n.labels, '[]')) l WHERE l.type = 'text'`;

@@ -1,18 +1,18 @@
-import { type ContentRecord, StateMachineError } from "../../../replication/ports/index.js";
-import { ContentTotals } from "../../integrity/inspect-content.js";
+import { type ContentRecord, StateMachineError } from "../../../replication/ports/index.ts";
+import { ContentTotals } from "../../integrity/inspect-content.ts";
 import {
   fromValue,
   hashOf,
   keyOf,
   parseKey,
   type StoredRecord,
-} from "../../integrity/stored-record.js";
-import type { Connection } from "../connection.js";
-import type { SqliteStore } from "../graph/sqlite-store.js";
-import type { Repaired } from "../model.js";
-import { keyspaceTable } from "../tables/table-rows.js";
-import { rebuildKeys } from "./rebuild-keys.js";
-import { SqliteContent } from "./sqlite-content.js";
+} from "../../integrity/stored-record.ts";
+import type { Connection } from "../connection.ts";
+import type { SqliteStore } from "../graph/sqlite-store.ts";
+import type { Repaired } from "../model.ts";
+import { keyspaceTable } from "../tables/table-rows.ts";
+import { rebuildKeys } from "./rebuild-keys.ts";
+import { SqliteContent } from "./sqlite-content.ts";
 
 /** Overwrites the records, recomputes every stored hash and rebuilds the derived structures. */
 export function repairStore(

@@ -1,8 +1,8 @@
 import { mkdtempSync, rmSync, truncateSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import { expect, it, onTestFinished } from "vitest";
-import { freeBytes } from "../../../runtime/node/volume.js";
-import { isWalNearLimit, scrubPace, walGrowthGuard } from "./scrub-pace.js";
+import { freeBytes } from "../../../runtime/node/volume.ts";
+import { isWalNearLimit, scrubPace, walGrowthGuard } from "./scrub-pace.ts";
 
 /** The share of the time that a scrub of 100 equal steps is busy. */
 function busyShare(stepMs: number, isUrgent: boolean): number {

@@ -1,8 +1,8 @@
 import { statSync } from "node:fs";
 import { dirname } from "node:path";
-import { StateMachineError } from "../../../replication/ports/index.js";
-import type { Clock, Timers } from "../../../runtime/index.js";
-import { freeBytes } from "../../../runtime/node/volume.js";
+import { StateMachineError } from "../../../replication/ports/index.ts";
+import type { Clock, Timers } from "../../../runtime/index.ts";
+import { freeBytes } from "../../../runtime/node/volume.ts";
 
 /** A scrub pauses this many times as long as its last step took, and so uses a fifth of a core. */
 const PAUSE_FACTOR = 4;

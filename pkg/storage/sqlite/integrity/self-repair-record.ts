@@ -1,11 +1,11 @@
 import { hash } from "node:crypto";
-import { canonicalText } from "../../canonical.js";
-import type { GraphEdge, GraphNode } from "../../graph/graph.js";
-import { BIT_SEARCH_BYTES_MAX, correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.js";
-import { isValidRow, nextRow } from "../applied-rows.js";
-import type { Connection } from "../connection.js";
-import { isPacked, propertiesText, storedProperties } from "../graph/stored-properties.js";
-import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+import { canonicalText } from "../../canonical.ts";
+import type { GraphEdge, GraphNode } from "../../graph/graph.ts";
+import { BIT_SEARCH_BYTES_MAX, correctBitFlip, differsInOneBit } from "../../integrity/bit-flip.ts";
+import { isValidRow, nextRow } from "../applied-rows.ts";
+import type { Connection } from "../connection.ts";
+import { isPacked, propertiesText, storedProperties } from "../graph/stored-properties.ts";
+import { keyspaceTable, listKeyspaces } from "../tables/table-rows.ts";
 
 /**
  * Describes the SQLite table that stores one kind of record, and how to recompute a record's hash.

@@ -1,29 +1,29 @@
-import type { AppliedRow } from "../../apply/state-engine.js";
-import type { EdgeRecord, IndexRecord, NodeRecord } from "../../graph/records.js";
-import type { IndexCheck } from "../../integrity/check-records.js";
-import { corruptionError, isSqliteCorruption } from "../../integrity/corruption.js";
-import type { ContentSource } from "../../integrity/inspect-content.js";
+import type { AppliedRow } from "../../apply/state-engine.ts";
+import type { EdgeRecord, IndexRecord, NodeRecord } from "../../graph/records.ts";
+import type { IndexCheck } from "../../integrity/check-records.ts";
+import { corruptionError, isSqliteCorruption } from "../../integrity/corruption.ts";
+import type { ContentSource } from "../../integrity/inspect-content.ts";
 import {
   graphShape,
   parseKey,
   type RecordKind,
   type StoredRecord,
-} from "../../integrity/stored-record.js";
-import { type RowRecord, rowId } from "../../tables/row.js";
-import { SqliteRows } from "../applied-rows.js";
-import { type Connection, type Prepare, statementCache } from "../connection.js";
-import { FulltextCheck } from "../fulltext/fulltext-check.js";
-import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.js";
-import { PROPERTIES } from "../graph/stored-properties.js";
-import { keyspaceTable, listKeyspaces } from "../tables/table-rows.js";
+} from "../../integrity/stored-record.ts";
+import { type RowRecord, rowId } from "../../tables/row.ts";
+import { SqliteRows } from "../applied-rows.ts";
+import { type Connection, type Prepare, statementCache } from "../connection.ts";
+import { FulltextCheck } from "../fulltext/fulltext-check.ts";
+import { expectedKey, IndexList, type ReadableEntries } from "../graph/index-entries.ts";
+import { PROPERTIES } from "../graph/stored-properties.ts";
+import { keyspaceTable, listKeyspaces } from "../tables/table-rows.ts";
 import {
   countOrphanedEntries,
   emptyIndexSums,
   type IndexEntryCounts,
   type IndexSums,
-} from "./check-indexes.js";
-import { KeyCheck } from "./check-keys.js";
-import { idSlices, rowSlices, SLICE_ROWS_MAX } from "./table-slices.js";
+} from "./check-indexes.ts";
+import { KeyCheck } from "./check-keys.ts";
+import { idSlices, rowSlices, SLICE_ROWS_MAX } from "./table-slices.ts";
 
 const COLUMNS = {
   n: `rowid, ${PROPERTIES}, id, version, hash, labels`,

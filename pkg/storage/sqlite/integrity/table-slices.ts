@@ -1,6 +1,6 @@
-import { compareUtf8 } from "../../../base/utf8-order.js";
-import { corruptionError } from "../../integrity/corruption.js";
-import type { Connection } from "../connection.js";
+import { compareUtf8 } from "../../../base/utf8-order.ts";
+import { corruptionError } from "../../integrity/corruption.ts";
+import type { Connection } from "../connection.ts";
 
 export const SLICE_ROWS_MAX = 256;
 const SLICE_KEYS_MAX = 1_024;

@@ -1,6 +1,6 @@
 import Database from "better-sqlite3";
 import { expect, it, onTestFinished } from "vitest";
-import { PreparedStatements } from "./prepared-statements.js";
+import { PreparedStatements } from "./prepared-statements.ts";
 
 function open() {
   const connection = new Database(":memory:");

@@ -1,4 +1,4 @@
-import type { Connection, Statement } from "../connection.js";
+import type { Connection, Statement } from "../connection.ts";
 
 const STATEMENTS_MAX = 200;
 /** The total length of the cached texts. SQLite may allocate 50 bytes for each character. */

@@ -1,6 +1,6 @@
-import type { RowCommand } from "../../tables/row-command.js";
-import { type Connection, openConnection } from "../connection.js";
-import { TableRows } from "./table-rows.js";
+import type { RowCommand } from "../../tables/row-command.ts";
+import { type Connection, openConnection } from "../connection.ts";
+import { TableRows } from "./table-rows.ts";
 
 export interface RowCounts {
   created: number;

@@ -1,9 +1,9 @@
-import { corruptionError } from "../../integrity/corruption.js";
-import { type RowRecord, rowHash } from "../../tables/row.js";
-import type { RowStep } from "../../tables/row-command.js";
-import { INDEX_KEYSPACE, parseIndexDeclaration } from "../../tables/row-store.js";
-import type { Connection, Statement } from "../connection.js";
-import { indexColumns, keyspaceTable, listKeyspaces } from "./table-rows.js";
+import { corruptionError } from "../../integrity/corruption.ts";
+import { type RowRecord, rowHash } from "../../tables/row.ts";
+import type { RowStep } from "../../tables/row-command.ts";
+import { INDEX_KEYSPACE, parseIndexDeclaration } from "../../tables/row-store.ts";
+import type { Connection, Statement } from "../connection.ts";
+import { indexColumns, keyspaceTable, listKeyspaces } from "./table-rows.ts";
 
 /** A row as a transaction sees it. Null `data` means that it does not exist. */
 export interface VisibleRow {

@@ -1,24 +1,24 @@
-import type { Position } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Change } from "../../graph/graph.js";
-import { type NodeRecord, nodeHash, verifyEdge, verifyNode } from "../../graph/records.js";
-import type { GraphSource } from "../../graph-source.js";
-import { corruptionError, guardRead } from "../../integrity/corruption.js";
-import { STORAGE_LIMITS } from "../../limits.js";
-import { rowHash } from "../../tables/row.js";
-import { changesInSnapshot } from "../applied-rows.js";
-import { type Connection, limitedBy, openConnection, type Statement } from "../connection.js";
-import type { ConnectionMemory } from "../connection-memory.js";
-import { SqliteSource } from "../graph/sqlite-source.js";
+import type { Position } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Change } from "../../graph/graph.ts";
+import { type NodeRecord, nodeHash, verifyEdge, verifyNode } from "../../graph/records.ts";
+import type { GraphSource } from "../../graph-source.ts";
+import { corruptionError, guardRead } from "../../integrity/corruption.ts";
+import { STORAGE_LIMITS } from "../../limits.ts";
+import { rowHash } from "../../tables/row.ts";
+import { changesInSnapshot } from "../applied-rows.ts";
+import { type Connection, limitedBy, openConnection, type Statement } from "../connection.ts";
+import type { ConnectionMemory } from "../connection-memory.ts";
+import { SqliteSource } from "../graph/sqlite-source.ts";
 import {
   PROPERTIES,
   propertiesOutline,
   propertiesSql,
   type StoredProperties,
-} from "../graph/stored-properties.js";
-import { labelKey } from "../graph/tokens.js";
-import { PreparedStatements } from "./prepared-statements.js";
-import { RowOverlay } from "./row-overlay.js";
+} from "../graph/stored-properties.ts";
+import { labelKey } from "../graph/tokens.ts";
+import { PreparedStatements } from "./prepared-statements.ts";
+import { RowOverlay } from "./row-overlay.ts";
 
 type SqlValue = bigint | number | string | Uint8Array | null;
 

@@ -1,11 +1,11 @@
-import type { RowHead, RowRecord } from "../../tables/row.js";
+import type { RowHead, RowRecord } from "../../tables/row.ts";
 import {
   INDEX_KEYSPACE,
   type IndexDeclaration,
   parseIndexDeclaration,
   type RowStore,
-} from "../../tables/row-store.js";
-import type { Connection, Statement } from "../connection.js";
+} from "../../tables/row-store.ts";
+import type { Connection, Statement } from "../connection.ts";
 
 /** Begins the names of the SQLite tables that hold keyspaces. */
 const PREFIX = "rows_";

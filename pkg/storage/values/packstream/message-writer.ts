@@ -1,5 +1,5 @@
-import type { Value } from "../value.js";
-import { Packer, type PackStreamFormat } from "./packer.js";
+import type { Value } from "../value.ts";
+import { Packer, type PackStreamFormat } from "./packer.ts";
 
 const CHUNK_BYTES_MAX = 0xffff;
 const RECORD = 0x71;

@@ -1,10 +1,10 @@
-import { ValueError } from "../error.js";
-import { Float, type Integer } from "../numbers.js";
-import type { PointValue } from "../point.js";
-import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "../temporal/calendar.js";
-import type { DurationValue } from "../temporal/duration.js";
-import type { DateTimeValue } from "../temporal/instants.js";
-import { utcOf } from "../temporal/zoned.js";
+import { ValueError } from "../error.ts";
+import { Float, type Integer } from "../numbers.ts";
+import type { PointValue } from "../point.ts";
+import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "../temporal/calendar.ts";
+import type { DurationValue } from "../temporal/duration.ts";
+import type { DateTimeValue } from "../temporal/instants.ts";
+import { utcOf } from "../temporal/zoned.ts";
 import {
   type EdgeValue,
   isList,
@@ -14,8 +14,8 @@ import {
   type PathValue,
   type Value,
   type ValueMap,
-} from "../value.js";
-import { TAGS } from "./tags.js";
+} from "../value.ts";
+import { TAGS } from "./tags.ts";
 
 /** The PackStream details that differ between Bolt versions. */
 export interface PackStreamFormat {

@@ -1,7 +1,7 @@
 import { createRequire } from "node:module";
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyStorable } from "../../../../test/support/values.js";
+import { anyStorable } from "../../../../test/support/values.ts";
 import {
   EdgeValue,
   NodeValue,
@@ -13,7 +13,7 @@ import {
   Unpacker,
   type Value,
   ValueError,
-} from "../index.js";
+} from "../index.ts";
 
 /** The official driver's codec, used to cross-check our encoder and decoder. */
 interface DriverBuffer {

@@ -1,18 +1,18 @@
-import { ValueError } from "../error.js";
-import { float, type Integer, integer, toNumber } from "../numbers.js";
-import { PointValue } from "../point.js";
-import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "../temporal/calendar.js";
-import { durationOf } from "../temporal/duration.js";
+import { ValueError } from "../error.ts";
+import { float, type Integer, integer, toNumber } from "../numbers.ts";
+import { PointValue } from "../point.ts";
+import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "../temporal/calendar.ts";
+import { durationOf } from "../temporal/duration.ts";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "../temporal/instants.js";
-import { atZone, inZone } from "../temporal/zoned.js";
-import type { Value, ValueMap } from "../value.js";
-import { TAGS } from "./tags.js";
+} from "../temporal/instants.ts";
+import { atZone, inZone } from "../temporal/zoned.ts";
+import type { Value, ValueMap } from "../value.ts";
+import { TAGS } from "./tags.ts";
 
 /** Maximum nesting depth of lists, maps and structures. */
 export const UNPACK_DEPTH_MAX = 128;

@@ -1,10 +1,10 @@
-import { ValueError } from "../error.js";
-import { typeName, type Value } from "../value.js";
-import { civilOf, NANOS_PER_SECOND, plusMonths, SECONDS_PER_DAY } from "./calendar.js";
-import { isInstant, partsOf } from "./construct.js";
-import { type DurationValue, durationOf } from "./duration.js";
-import type { DateTimeValue, Instant } from "./instants.js";
-import { atZone, inZone, utcOf, zoneText } from "./zoned.js";
+import { ValueError } from "../error.ts";
+import { typeName, type Value } from "../value.ts";
+import { civilOf, NANOS_PER_SECOND, plusMonths, SECONDS_PER_DAY } from "./calendar.ts";
+import { isInstant, partsOf } from "./construct.ts";
+import { type DurationValue, durationOf } from "./duration.ts";
+import type { DateTimeValue, Instant } from "./instants.ts";
+import { atZone, inZone, utcOf, zoneText } from "./zoned.ts";
 
 /** `between` gives months, days and seconds; each of the others only the unit that it names. */
 export type BetweenUnit = "between" | "inMonths" | "inDays" | "inSeconds";

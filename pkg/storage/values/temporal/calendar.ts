@@ -1,4 +1,4 @@
-import { ValueError } from "../error.js";
+import { ValueError } from "../error.ts";
 
 /**
  * A date in the proleptic Gregorian calendar. Epoch days count from 1970-01-01; months and weekdays

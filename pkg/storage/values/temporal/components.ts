@@ -1,11 +1,11 @@
-import { integer } from "../numbers.js";
-import type { Temporal, Value } from "../value.js";
-import { civilOf, dayOfWeek, dayOfYear, NANOS_PER_SECOND, weekOf } from "./calendar.js";
-import type { DurationValue } from "./duration.js";
-import { quarterOf, quarterStart } from "./fields.js";
-import type { DateTimeValue, TimeValue } from "./instants.js";
-import { offsetText } from "./zone.js";
-import { zoneText } from "./zoned.js";
+import { integer } from "../numbers.ts";
+import type { Temporal, Value } from "../value.ts";
+import { civilOf, dayOfWeek, dayOfYear, NANOS_PER_SECOND, weekOf } from "./calendar.ts";
+import type { DurationValue } from "./duration.ts";
+import { quarterOf, quarterStart } from "./fields.ts";
+import type { DateTimeValue, TimeValue } from "./instants.ts";
+import { offsetText } from "./zone.ts";
+import { zoneText } from "./zoned.ts";
 
 const DATE: Readonly<Record<string, (days: number) => number>> = {
   year: (days) => civilOf(days).year,

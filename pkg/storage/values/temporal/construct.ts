@@ -1,5 +1,5 @@
-import { ValueError } from "../error.js";
-import { Float, fraction } from "../numbers.js";
+import { ValueError } from "../error.ts";
+import { Float, fraction } from "../numbers.ts";
 import {
   isMap,
   kindOf,
@@ -8,16 +8,16 @@ import {
   type Value,
   type ValueKind,
   type ValueMap,
-} from "../value.js";
-import { checkDays, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.js";
-import { DurationValue, durationOf } from "./duration.js";
+} from "../value.ts";
+import { checkDays, NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.ts";
+import { DurationValue, durationOf } from "./duration.ts";
 import {
   CLOCK_FIELDS,
   clockFromFields,
   DATE_FIELDS,
   dateFromFields,
   integerField,
-} from "./fields.js";
+} from "./fields.ts";
 import {
   DateTimeValue,
   DateValue,
@@ -25,7 +25,7 @@ import {
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "./instants.js";
+} from "./instants.ts";
 import {
   parseDate,
   parseDateTime,
@@ -33,9 +33,9 @@ import {
   parseLocalDateTime,
   parseLocalTime,
   parseTime,
-} from "./parse.js";
-import { offsetText } from "./zone.js";
-import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
+} from "./parse.ts";
+import { offsetText } from "./zone.ts";
+import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.ts";
 
 /** Each is undefined if the type lacks it. The zone is an offset or a name. */
 export interface TemporalComponents {

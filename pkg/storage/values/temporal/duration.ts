@@ -1,6 +1,6 @@
-import { ValueError } from "../error.js";
-import { type Integer, integer } from "../numbers.js";
-import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.js";
+import { ValueError } from "../error.ts";
+import { type Integer, integer } from "../numbers.ts";
+import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.ts";
 
 /** The average length of a month, used for fractional months and to order durations. */
 export const SECONDS_PER_MONTH = 2_629_746;
@@ -11,12 +11,16 @@ export const SECONDS_PER_MONTH = 2_629_746;
  * ns.
  */
 export class DurationValue {
-  constructor(
-    readonly months: number,
-    readonly days: number,
-    readonly seconds: Integer,
-    readonly nanoseconds: number,
-  ) {
+  readonly months: number;
+  readonly days: number;
+  readonly seconds: Integer;
+  readonly nanoseconds: number;
+
+  constructor(months: number, days: number, seconds: Integer, nanoseconds: number) {
+    this.months = months;
+    this.days = days;
+    this.seconds = seconds;
+    this.nanoseconds = nanoseconds;
     if (!Number.isSafeInteger(months) || !Number.isSafeInteger(days))
       throw new ValueError("ARITHMETIC", "the months or days of the duration are out of range");
   }

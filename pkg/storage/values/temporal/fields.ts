@@ -1,6 +1,6 @@
-import { ValueError } from "../error.js";
-import { integerIfWhole } from "../numbers.js";
-import type { Value, ValueMap } from "../value.js";
+import { ValueError } from "../error.ts";
+import { integerIfWhole } from "../numbers.ts";
+import type { Value, ValueMap } from "../value.ts";
 import {
   civilOf,
   dayOfWeek,
@@ -13,7 +13,7 @@ import {
   weeksInYear,
   weekYearStart,
   YEAR_MAX,
-} from "./calendar.js";
+} from "./calendar.ts";
 
 /** The field names of the temporal constructors, as in `date({year: 2020, month: 2})`. */
 export const DATE_FIELDS = [

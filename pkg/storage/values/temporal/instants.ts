@@ -1,4 +1,4 @@
-import { ValueError } from "../error.js";
+import { ValueError } from "../error.ts";
 import {
   type CivilDate,
   checkDays,
@@ -6,8 +6,8 @@ import {
   NANOS_PER_DAY,
   NANOS_PER_SECOND,
   SECONDS_PER_DAY,
-} from "./calendar.js";
-import { offsetText } from "./zone.js";
+} from "./calendar.ts";
+import { offsetText } from "./zone.ts";
 
 /** @throws ValueError `ARGUMENT` if the value is outside one day */
 function checkNanoOfDay(nanoOfDay: number): number {
@@ -43,8 +43,11 @@ export const withSeconds = (text: string): string =>
   text.replace(/^((?:[-+\d]+T)?\d\d:\d\d)(?=$|[Z+-])/, "$1:00");
 
 export class DateValue {
+  readonly epochDays: number;
+
   /** @param epochDays days since 1970-01-01 */
-  constructor(readonly epochDays: number) {
+  constructor(epochDays: number) {
+    this.epochDays = epochDays;
     checkDays(epochDays);
   }
 
@@ -66,7 +69,10 @@ export class DateValue {
 }
 
 export class LocalTimeValue {
-  constructor(readonly nanoOfDay: number) {
+  readonly nanoOfDay: number;
+
+  constructor(nanoOfDay: number) {
+    this.nanoOfDay = nanoOfDay;
     checkNanoOfDay(nanoOfDay);
   }
 
@@ -84,14 +90,16 @@ export class LocalTimeValue {
 }
 
 export class TimeValue {
+  readonly nanoOfDay: number;
+  readonly offsetSeconds: number;
+
   /**
    * @param nanoOfDay the local time at the UTC offset `offsetSeconds`, in nanoseconds since
    * midnight
    */
-  constructor(
-    readonly nanoOfDay: number,
-    readonly offsetSeconds: number,
-  ) {
+  constructor(nanoOfDay: number, offsetSeconds: number) {
+    this.nanoOfDay = nanoOfDay;
+    this.offsetSeconds = offsetSeconds;
     checkNanoOfDay(nanoOfDay);
   }
 
@@ -109,10 +117,12 @@ export class TimeValue {
 }
 
 export class LocalDateTimeValue {
-  constructor(
-    readonly epochDays: number,
-    readonly nanoOfDay: number,
-  ) {
+  readonly epochDays: number;
+  readonly nanoOfDay: number;
+
+  constructor(epochDays: number, nanoOfDay: number) {
+    this.epochDays = epochDays;
+    this.nanoOfDay = nanoOfDay;
     checkDays(epochDays);
     checkNanoOfDay(nanoOfDay);
   }
@@ -135,16 +145,25 @@ export class LocalDateTimeValue {
  * zone rules change and differ between machines, but stored values must not.
  */
 export class DateTimeValue {
+  readonly epochDays: number;
+  readonly nanoOfDay: number;
+  readonly offsetSeconds: number;
+  readonly zone: string | null;
+
   /**
    * @param epochDays the local date in days since 1970-01-01; like `nanoOfDay`, it is local to the
    * UTC offset `offsetSeconds`
    */
   constructor(
-    readonly epochDays: number,
-    readonly nanoOfDay: number,
-    readonly offsetSeconds: number,
-    readonly zone: string | null = null,
+    epochDays: number,
+    nanoOfDay: number,
+    offsetSeconds: number,
+    zone: string | null = null,
   ) {
+    this.epochDays = epochDays;
+    this.nanoOfDay = nanoOfDay;
+    this.offsetSeconds = offsetSeconds;
+    this.zone = zone;
     checkDays(epochDays);
     checkNanoOfDay(nanoOfDay);
   }

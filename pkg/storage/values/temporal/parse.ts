@@ -1,4 +1,4 @@
-import { ValueError } from "../error.js";
+import { ValueError } from "../error.ts";
 import {
   daysInMonth,
   daysOf,
@@ -6,17 +6,17 @@ import {
   NANOS_PER_SECOND,
   weeksInYear,
   weekYearStart,
-} from "./calendar.js";
-import { type DurationValue, durationOf } from "./duration.js";
+} from "./calendar.ts";
+import { type DurationValue, durationOf } from "./duration.ts";
 import {
   DateTimeValue,
   DateValue,
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "./instants.js";
-import { parseOffset } from "./zone.js";
-import { atZone } from "./zoned.js";
+} from "./instants.ts";
+import { parseOffset } from "./zone.ts";
+import { atZone } from "./zoned.ts";
 
 function parseError(type: string, text: string, example: string): ValueError {
   return new ValueError(

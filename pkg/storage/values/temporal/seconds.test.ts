@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { withTypesOf } from "../../graph/kept-types.js";
-import { add, groupingKey, parseTemporal, scalarToString, toJson, toStored } from "../index.js";
+import { withTypesOf } from "../../graph/kept-types.ts";
+import { add, groupingKey, parseTemporal, scalarToString, toJson, toStored } from "../index.ts";
 
 it.each([
   ["datetime", "2020-01-01T10:00Z", "2020-01-01T10:00:00Z"],

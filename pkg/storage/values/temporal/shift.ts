@@ -1,5 +1,5 @@
-import { checkDays, NANOS_PER_SECOND, plusMonths, SECONDS_PER_DAY } from "./calendar.js";
-import type { DurationValue } from "./duration.js";
+import { checkDays, NANOS_PER_SECOND, plusMonths, SECONDS_PER_DAY } from "./calendar.ts";
+import type { DurationValue } from "./duration.ts";
 import {
   type DateTimeValue,
   DateValue,
@@ -7,8 +7,8 @@ import {
   LocalDateTimeValue,
   LocalTimeValue,
   TimeValue,
-} from "./instants.js";
-import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.js";
+} from "./instants.ts";
+import { atZone, inZone, normalised, utcOf, zoneText } from "./zoned.ts";
 
 /**
  * Adds or subtracts a duration: first months (clamped to the end of the month), then days, then

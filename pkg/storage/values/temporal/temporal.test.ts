@@ -7,7 +7,7 @@
 
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { anyDuration, anyInstant, anyLocalDateTime } from "../../../../test/support/values.js";
+import { anyDuration, anyInstant, anyLocalDateTime } from "../../../../test/support/values.ts";
 import {
   add,
   type BetweenUnit,
@@ -26,9 +26,9 @@ import {
   toStored,
   truncateTemporal,
   type Value,
-} from "../index.js";
-import { civilOf, daysOf, weekOf, weekYearStart } from "./calendar.js";
-import { zoneOffsetAt } from "./zone.js";
+} from "../index.ts";
+import { civilOf, daysOf, weekOf, weekYearStart } from "./calendar.ts";
+import { zoneOffsetAt } from "./zone.ts";
 
 const NOW: DateTimeValue = datetimeOfEpoch(1_600_000_000);
 type Fields = Readonly<Record<string, Value>>;

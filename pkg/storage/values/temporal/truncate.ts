@@ -1,9 +1,9 @@
-import { ValueError } from "../error.js";
-import type { Value, ValueMap } from "../value.js";
-import { civilOf, dayOfWeek, daysOf, weekOf, weekYearStart } from "./calendar.js";
-import { assemble, checkFields, isInstant, partsOf, zoneField } from "./construct.js";
-import { clockFromFields, dateFromFields, quarterStart } from "./fields.js";
-import type { Instant } from "./instants.js";
+import { ValueError } from "../error.ts";
+import type { Value, ValueMap } from "../value.ts";
+import { civilOf, dayOfWeek, daysOf, weekOf, weekYearStart } from "./calendar.ts";
+import { assemble, checkFields, isInstant, partsOf, zoneField } from "./construct.ts";
+import { clockFromFields, dateFromFields, quarterStart } from "./fields.ts";
+import type { Instant } from "./instants.ts";
 
 const DATE_UNITS: Readonly<Record<string, (days: number) => number>> = {
   millennium: (days) => yearStart(days, 1000),

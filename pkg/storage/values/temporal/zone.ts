@@ -1,5 +1,5 @@
-import { ValueError } from "../error.js";
-import { SECONDS_PER_DAY } from "./calendar.js";
+import { ValueError } from "../error.ts";
+import { SECONDS_PER_DAY } from "./calendar.ts";
 
 const OFFSET_SECONDS_MAX = 18 * 3600;
 const OFFSET = /^([+-])(\d{2}):?(?:(\d{2})(?::?(\d{2}))?)?$/;

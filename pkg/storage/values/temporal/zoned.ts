@@ -1,6 +1,6 @@
-import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.js";
-import { DateTimeValue } from "./instants.js";
-import { offsetText, parseOffset, resolveLocal, zoneName, zoneOffsetAt } from "./zone.js";
+import { NANOS_PER_SECOND, SECONDS_PER_DAY } from "./calendar.ts";
+import { DateTimeValue } from "./instants.ts";
+import { offsetText, parseOffset, resolveLocal, zoneName, zoneOffsetAt } from "./zone.ts";
 
 /**
  * Creates a datetime from a local date and time in a zone.

@@ -4,7 +4,7 @@
  * the copy, but a WebAssembly memory can never be returned in part.
  */
 
-import { LANES } from "./sums.js";
+import { LANES } from "./sums.ts";
 import {
   type Code,
   doWhile,
@@ -17,7 +17,7 @@ import {
   V128,
   v128,
   type WasmFunction,
-} from "./wasm.js";
+} from "./wasm.ts";
 
 /** The longest padded vector that the kernel takes. */
 export const KERNEL_LENGTH_MAX = 4_096;

@@ -1,9 +1,9 @@
 import { expect, it } from "vitest";
-import { seededRandom } from "../../../../test/support/index.js";
-import { referenceScore } from "../../../../test/support/vector-model.js";
-import { SimdKernel } from "./simd-kernel.js";
-import { dotProduct, squaredDistance } from "./sums.js";
-import { toVector, type Vector, VectorQuery } from "./vector.js";
+import { seededRandom } from "../../../../test/support/index.ts";
+import { referenceScore } from "../../../../test/support/vector-model.ts";
+import { SimdKernel } from "./simd-kernel.ts";
+import { dotProduct, squaredDistance } from "./sums.ts";
+import { toVector, type Vector, VectorQuery } from "./vector.ts";
 
 const random = seededRandom("vectors");
 /** Magnitudes differ widely, so that another order of additions would give other bits. */

@@ -1,7 +1,7 @@
-import { Float, toNumber } from "../numbers.js";
-import { isList, type Value } from "../value.js";
-import { KERNEL_LENGTH_MAX, SimdKernel } from "./simd-kernel.js";
-import { dotProduct, LANES, squaredDistance, sumOfSquares } from "./sums.js";
+import { Float, toNumber } from "../numbers.ts";
+import { isList, type Value } from "../value.ts";
+import { KERNEL_LENGTH_MAX, SimdKernel } from "./simd-kernel.ts";
+import { dotProduct, LANES, squaredDistance, sumOfSquares } from "./sums.ts";
 
 export type Similarity = "cosine" | "euclidean";
 

@@ -1,17 +1,17 @@
 /** What the preload does at the application's path without a node. */
 
 import { existsSync } from "node:fs";
-import { sqliteFile } from "../../../data-dir/layout.js";
-import { systemError } from "../../../runtime/node/system-error.js";
-import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
-import { createEmptyFile } from "../../../sqlite/adoption/guard/path-guard.js";
-import { SqliteError } from "../../../sqlite/errors.js";
-import { connect } from "../../../sqlite/file/connection.js";
-import { pathOf } from "../../../sqlite/file/path-of.js";
-import { isAdoptable } from "../../../sqlite/writer/adopt.js";
-import { loadApplicationSettings } from "../../settings/application-settings.js";
-import { fromStartDirectory, START_DIRECTORY } from "../start-directory.js";
-import { isSamePath, replicatedFile } from "./replicated-path.js";
+import { sqliteFile } from "../../../data-dir/layout.ts";
+import { systemError } from "../../../runtime/node/system-error.ts";
+import { examinePath } from "../../../sqlite/adoption/guard/guard-file.ts";
+import { createEmptyFile } from "../../../sqlite/adoption/guard/path-guard.ts";
+import { SqliteError } from "../../../sqlite/errors.ts";
+import { connect } from "../../../sqlite/file/connection.ts";
+import { pathOf } from "../../../sqlite/file/path-of.ts";
+import { isAdoptable } from "../../../sqlite/writer/adopt.ts";
+import { loadApplicationSettings } from "../../settings/application-settings.ts";
+import { fromStartDirectory, START_DIRECTORY } from "../start-directory.ts";
+import { isSamePath, replicatedFile } from "./replicated-path.ts";
 
 /**
  * Called with each name that a real driver opens.

@@ -2,25 +2,25 @@
 
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
-import { adoptPolicy, checkDatabase } from "../../../files/unlisted/guard-calls.js";
-import { writePolicy } from "../../../files/unlisted/policy.js";
-import type { WritePolicy } from "../../../files/unlisted/record.js";
+import { adoptPolicy, checkDatabase } from "../../../files/unlisted/guard-calls.ts";
+import { writePolicy } from "../../../files/unlisted/policy.ts";
+import type { WritePolicy } from "../../../files/unlisted/record.ts";
 import {
   beforeEndingSignal,
   beforeProcessExit,
   writeStandardError,
-} from "../../../runtime/node/host-process.js";
-import { checkSqliteBinary } from "../../../runtime/node/sqlite.js";
-import { withHint } from "../../../sqlite/drivers/errors.js";
-import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.js";
-import type { DriverNode } from "../../../sqlite/drivers/node.js";
-import { pathOf } from "../../../sqlite/file/path-of.js";
-import { applicationSettings } from "../application-settings.js";
-import { supervisedNode } from "../client-variables.js";
-import { standardErrorLogger } from "../standard-error-logger.js";
-import { type StartedNode, startDriverNode } from "../thread/start-driver-node.js";
-import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.js";
-import { isSamePath, replicatedFile } from "./replicated-path.js";
+} from "../../../runtime/node/host-process.ts";
+import { checkSqliteBinary } from "../../../runtime/node/sqlite.ts";
+import { withHint } from "../../../sqlite/drivers/errors.ts";
+import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.ts";
+import type { DriverNode } from "../../../sqlite/drivers/node.ts";
+import { pathOf } from "../../../sqlite/file/path-of.ts";
+import { applicationSettings } from "../application-settings.ts";
+import { supervisedNode } from "../client-variables.ts";
+import { standardErrorLogger } from "../standard-error-logger.ts";
+import { type StartedNode, startDriverNode } from "../thread/start-driver-node.ts";
+import { recordOtherOpen, recordReplicatedOpen } from "./preload/unopened-file.ts";
+import { isSamePath, replicatedFile } from "./replicated-path.ts";
 
 let started: StartedNode | undefined;
 

@@ -1,10 +1,10 @@
 /** Decides whether a name that an application opens is the file in the setting `sqlite_file`. */
 
 import path from "node:path";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { loadSettings } from "../../settings/load-settings.js";
-import { supervisedNode } from "../client-variables.js";
-import { fromStartDirectory } from "../start-directory.js";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { loadSettings } from "../../settings/load-settings.ts";
+import { supervisedNode } from "../client-variables.ts";
+import { fromStartDirectory } from "../start-directory.ts";
 
 let configured: string | undefined;
 

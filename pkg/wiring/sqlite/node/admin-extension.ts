@@ -1,19 +1,19 @@
 import type { RequestListener } from "node:http";
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import type { AdminExtension } from "../../../admin/http/admin-server.js";
-import { auditEntry } from "../../../admin/http/audit.js";
-import type { AdminContext } from "../../../admin/http/context.js";
-import { principalOf } from "../../../admin/http/principal.js";
-import { sendJson } from "../../../admin/http/response.js";
-import { addRoute } from "../../../admin/http/route.js";
-import { ANY } from "../../../admin/http/schemas.js";
-import { SERVICE_LIMITS } from "../../../admin/limits.js";
-import { once } from "../../../base/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Metrics } from "../../../runtime/index.js";
-import { addFileRoutes } from "./file-routes.js";
-import { addImportRoutes } from "./import-routes.js";
-import type { Transactions } from "./transactions.js";
+import type { AdminExtension } from "../../../admin/http/admin-server.ts";
+import { auditEntry } from "../../../admin/http/audit.ts";
+import type { AdminContext } from "../../../admin/http/context.ts";
+import { principalOf } from "../../../admin/http/principal.ts";
+import { sendJson } from "../../../admin/http/response.ts";
+import { addRoute } from "../../../admin/http/route.ts";
+import { ANY } from "../../../admin/http/schemas.ts";
+import { SERVICE_LIMITS } from "../../../admin/limits.ts";
+import { once } from "../../../base/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Metrics } from "../../../runtime/index.ts";
+import { addFileRoutes } from "./file-routes.ts";
+import { addImportRoutes } from "./import-routes.ts";
+import type { Transactions } from "./transactions.ts";
 
 const SQL_PATHS: readonly unknown[] = ["/v3/pipeline", "/dump"];
 

@@ -1,24 +1,24 @@
 /** The files of the application that `run` supervises, beside its database. */
 
-import { outputSocket } from "../../../data-dir/layout.js";
-import { ListedPaths } from "../../../files/listed-paths.js";
-import { type OutputDeps, OutputService } from "../../../files/node/output-service.js";
-import type { FileInstance, FileService } from "../../../files/node/service.js";
-import type { UnlistedFiles } from "../../../files/node/unlisted.js";
-import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.js";
-import type { AnyReplicator } from "../../../replication/client/index.js";
+import { outputSocket } from "../../../data-dir/layout.ts";
+import { ListedPaths } from "../../../files/listed-paths.ts";
+import { type OutputDeps, OutputService } from "../../../files/node/output-service.ts";
+import type { FileInstance, FileService } from "../../../files/node/service.ts";
+import type { UnlistedFiles } from "../../../files/node/unlisted.ts";
+import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.ts";
+import type { AnyReplicator } from "../../../replication/client/index.ts";
 import {
   reportStateProblems,
   stateProblemsOf,
-} from "../../../replication/client/state-problems.js";
-import type { Logger } from "../../../runtime/index.js";
-import { invalid } from "../../../sqlite/errors.js";
-import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
-import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
-import type { ApplicationSettings } from "../application-settings.js";
-import { refusalOfScript, scriptsOf } from "../entry-script.js";
-import { refuseListedGuards } from "./former-database.js";
-import { reportUnlistedFiles } from "./unlisted-files.js";
+} from "../../../replication/client/state-problems.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.ts";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.ts";
+import type { ApplicationSettings } from "../application-settings.ts";
+import { refusalOfScript, scriptsOf } from "../entry-script.ts";
+import { refuseListedGuards } from "./former-database.ts";
+import { reportUnlistedFiles } from "./unlisted-files.ts";
 
 interface NodeDeps {
   readonly node: SqliteNode;
@@ -88,7 +88,7 @@ export class ApplicationFiles {
     const usage = () => applicationFilesOf(replicator)?.service?.status;
     const unlisted = reportUnlistedFiles({ node, settings, logger, canList, usage });
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
-    const { FileService } = await import("../../../files/node/service.js");
+    const { FileService } = await import("../../../files/node/service.ts");
     const { sender } = node.connectionDeps;
     const socketFile = isFilesAsync ? undefined : outputSocket(config);
     const service = await FileService.open({

@@ -3,26 +3,26 @@
 import { mkdirSync } from "node:fs";
 import type { Socket } from "node:net";
 import path from "node:path";
-import { once } from "../../../base/index.js";
-import { messageOf } from "../../../base/message-of.js";
-import { localSocket, pipeDirectory } from "../../../data-dir/layout.js";
-import { reportApplication } from "../../../replication/client/application-status.js";
-import { listenLocal } from "../../../runtime/node/local-socket.js";
-import { systemRandom } from "../../../runtime/node/random.js";
-import { fileForms } from "../../../sqlite/drivers/link/frames.js";
-import { Pipes } from "../../../sqlite/drivers/pipe/pipes.js";
-import { LocalClients } from "../../../sqlite/drivers/server/clients.js";
-import { serveSocket } from "../../../sqlite/drivers/server/serve-socket.js";
-import { DriverService } from "../../../sqlite/drivers/server/service.js";
-import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
-import { ReadStatus } from "../../../sqlite/remote/read-status.js";
-import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
-import { LocalAdmin } from "../../local-admin.js";
-import type { ApplicationSettings } from "../application-settings.js";
-import { clientVariables } from "../client-variables.js";
-import { recordApplicationFile } from "./application-path.js";
-import { openInThisThread } from "./open-in-this-thread.js";
-import { preloadedApplication } from "./preloaded-application.js";
+import { once } from "../../../base/index.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { localSocket, pipeDirectory } from "../../../data-dir/layout.ts";
+import { reportApplication } from "../../../replication/client/application-status.ts";
+import { listenLocal } from "../../../runtime/node/local-socket.ts";
+import { systemRandom } from "../../../runtime/node/random.ts";
+import { fileForms } from "../../../sqlite/drivers/link/frames.ts";
+import { Pipes } from "../../../sqlite/drivers/pipe/pipes.ts";
+import { LocalClients } from "../../../sqlite/drivers/server/clients.ts";
+import { serveSocket } from "../../../sqlite/drivers/server/serve-socket.ts";
+import { DriverService } from "../../../sqlite/drivers/server/service.ts";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.ts";
+import { ReadStatus } from "../../../sqlite/remote/read-status.ts";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.ts";
+import { LocalAdmin } from "../../local-admin.ts";
+import type { ApplicationSettings } from "../application-settings.ts";
+import { clientVariables } from "../client-variables.ts";
+import { recordApplicationFile } from "./application-path.ts";
+import { openInThisThread } from "./open-in-this-thread.ts";
+import { preloadedApplication } from "./preloaded-application.ts";
 
 /** Only `run` replicates files. */
 type NodeSettings = Omit<ApplicationSettings, "files"> &

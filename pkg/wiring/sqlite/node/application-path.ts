@@ -2,10 +2,10 @@
 
 import { existsSync, mkdirSync, readFileSync, rmSync, statSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import type { Config } from "../../../config/index.js";
-import { FILES, sqliteFile } from "../../../data-dir/layout.js";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
+import type { Config } from "../../../config/index.ts";
+import { FILES, sqliteFile } from "../../../data-dir/layout.ts";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { examinePath } from "../../../sqlite/adoption/guard/guard-file.ts";
 
 const recordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "application-file");
 const leftRecordOf = (dataDir: string): string => path.join(dataDir, FILES.local, "left-database");
@@ -61,7 +61,7 @@ export async function checkStoppedPath(config: Config): Promise<PathFinding | un
   if (file === undefined) return undefined;
   const replica = sqliteFile(config);
   if (existsSync(replica)) {
-    const { defectOfStopped } = await import("../../../sqlite/adoption/guard/stopped-path.js");
+    const { defectOfStopped } = await import("../../../sqlite/adoption/guard/stopped-path.ts");
     const defect = await defectOfStopped(file, replica);
     const detail = `${file} has no data that the replicated database lacks`;
     return defect === undefined ? { status: "ok", detail } : { status: "fail", detail: defect };

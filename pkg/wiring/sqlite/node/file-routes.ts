@@ -1,16 +1,16 @@
 /** The routes behind `nornicctl files`. */
 
 import type { FastifyInstance } from "fastify";
-import { auditEntry } from "../../../admin/http/audit.js";
-import type { AdminContext } from "../../../admin/http/context.js";
-import { sendJson } from "../../../admin/http/response.js";
-import { addRoute, type RouteCall } from "../../../admin/http/route.js";
-import { ANY } from "../../../admin/http/schemas.js";
-import type { FileService } from "../../../files/node/service.js";
-import type { AnyReplicator } from "../../../replication/client/index.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { invalid } from "../../../sqlite/errors.js";
-import { applicationFilesOf } from "./application-files.js";
+import { auditEntry } from "../../../admin/http/audit.ts";
+import type { AdminContext } from "../../../admin/http/context.ts";
+import { sendJson } from "../../../admin/http/response.ts";
+import { addRoute, type RouteCall } from "../../../admin/http/route.ts";
+import { ANY } from "../../../admin/http/schemas.ts";
+import type { FileService } from "../../../files/node/service.ts";
+import type { AnyReplicator } from "../../../replication/client/index.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import { applicationFilesOf } from "./application-files.ts";
 
 export function addFileRoutes(
   app: FastifyInstance,

@@ -1,8 +1,8 @@
-import type { FlagStore, Freshness } from "../../../hrana/client-flags.js";
-import { delay } from "../../../runtime/index.js";
-import { readMetadata } from "../../../sqlite/file/metadata.js";
-import type { ClientFlags, FlagChanges } from "../../../sqlite/format/client-flags.js";
-import type { SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
+import type { FlagStore, Freshness } from "../../../hrana/client-flags.ts";
+import { delay } from "../../../runtime/index.ts";
+import { readMetadata } from "../../../sqlite/file/metadata.ts";
+import type { ClientFlags, FlagChanges } from "../../../sqlite/format/client-flags.ts";
+import type { SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.ts";
 
 /** The topics and their responses are a peer format. */
 const READ = "sqlite read flags";

@@ -2,19 +2,19 @@
 
 import { mkdirSync, readdirSync } from "node:fs";
 import path from "node:path";
-import { sh } from "../../../base/shell.js";
-import { setAsideFilesDirectory } from "../../../data-dir/layout.js";
-import { statOf } from "../../../files/disk/read-disk.js";
-import { type FileSettings, isInside, ListedPaths } from "../../../files/listed-paths.js";
-import type { FileService } from "../../../files/node/service.js";
-import { attempt } from "../../../files/unlisted/record.js";
-import { readGuard } from "../../../sqlite/adoption/guard/guard-file.js";
-import { invalid } from "../../../sqlite/errors.js";
-import { LoggedFiles } from "../../../sqlite/file/file-tables.js";
-import { readMetadata } from "../../../sqlite/file/metadata.js";
-import { nameOf } from "../../../sqlite/format/files.js";
-import type { SqliteMachine } from "../../../sqlite/replica/machine.js";
-import type { LeftDatabase } from "./application-path.js";
+import { sh } from "../../../base/shell.ts";
+import { setAsideFilesDirectory } from "../../../data-dir/layout.ts";
+import { statOf } from "../../../files/disk/read-disk.ts";
+import { type FileSettings, isInside, ListedPaths } from "../../../files/listed-paths.ts";
+import type { FileService } from "../../../files/node/service.ts";
+import { attempt } from "../../../files/unlisted/record.ts";
+import { readGuard } from "../../../sqlite/adoption/guard/guard-file.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import { LoggedFiles } from "../../../sqlite/file/file-tables.ts";
+import { readMetadata } from "../../../sqlite/file/metadata.ts";
+import { nameOf } from "../../../sqlite/format/files.ts";
+import type { SqliteMachine } from "../../../sqlite/replica/machine.ts";
+import type { LeftDatabase } from "./application-path.ts";
 
 /** @throws ReplicationError `INVALID` if the log would get a guard in place of its database */
 export function refuseListedGuards(settings: FileSettings): void {
@@ -52,9 +52,9 @@ export async function listFormerDatabase(
   const { writeIndex, commandIndex } = readMetadata(machine.reader.connection);
   const stats = statOf(file);
   if (position < (writeIndex ?? commandIndex) || stats?.ino !== inode) {
-    const { replaceGuard } = await import("./plain-files.js");
-    const { restorePlainFiles } = await import("../../restore/sqlite-file.js");
-    const { SetAside } = await import("../../../files/disk/set-aside.js");
+    const { replaceGuard } = await import("./plain-files.ts");
+    const { restorePlainFiles } = await import("../../restore/sqlite-file.ts");
+    const { SetAside } = await import("../../../files/disk/set-aside.ts");
     if (stats) new SetAside(setAsideFilesDirectory(settings)).move(at, file);
     mkdirSync(path.dirname(file), { recursive: true });
     const snapshot = await machine.snapshot();

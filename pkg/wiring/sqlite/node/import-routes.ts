@@ -1,14 +1,14 @@
 /** The routes behind `nornicctl sqlite`. */
 
 import type { FastifyInstance } from "fastify";
-import { auditEntry } from "../../../admin/http/audit.js";
-import type { AdminContext } from "../../../admin/http/context.js";
-import { sendJson } from "../../../admin/http/response.js";
-import { addRoute, type RouteCall } from "../../../admin/http/route.js";
-import { ANY } from "../../../admin/http/schemas.js";
-import { isSafeCount } from "../../../base/index.js";
-import { invalid } from "../../../sqlite/errors.js";
-import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
+import { auditEntry } from "../../../admin/http/audit.ts";
+import type { AdminContext } from "../../../admin/http/context.ts";
+import { sendJson } from "../../../admin/http/response.ts";
+import { addRoute, type RouteCall } from "../../../admin/http/route.ts";
+import { ANY } from "../../../admin/http/schemas.ts";
+import { isSafeCount } from "../../../base/index.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.ts";
 
 const ID = /^\w{1,64}$/;
 

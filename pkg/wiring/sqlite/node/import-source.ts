@@ -1,14 +1,14 @@
 /** Checks the file that `nornicctl sqlite import` is given. */
 
 import { existsSync, realpathSync, statSync } from "node:fs";
-import { messageOf } from "../../../base/message-of.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import { examinePath } from "../../../sqlite/adoption/guard/guard-file.js";
-import { schemaObjects } from "../../../sqlite/file/catalog.js";
-import { withConnection } from "../../../sqlite/file/connection.js";
-import { isInWalMode, readStart } from "../../../sqlite/file/file-header.js";
-import { dropInternalTables } from "../../../sqlite/file/metadata.js";
-import { copyAndCheck, isBlank } from "../../../sqlite/scan/copy-source.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { examinePath } from "../../../sqlite/adoption/guard/guard-file.ts";
+import { schemaObjects } from "../../../sqlite/file/catalog.ts";
+import { withConnection } from "../../../sqlite/file/connection.ts";
+import { isInWalMode, readStart } from "../../../sqlite/file/file-header.ts";
+import { dropInternalTables } from "../../../sqlite/file/metadata.ts";
+import { copyAndCheck, isBlank } from "../../../sqlite/scan/copy-source.ts";
 
 const MAGIC = "SQLite format 3\0";
 const LOAD_DUMP = "load it into a new file with sqlite3 new.db < DUMP, and import that";

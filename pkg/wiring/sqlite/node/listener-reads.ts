@@ -1,10 +1,10 @@
-import type { Config } from "../../../config/index.js";
-import { isLocalLevel } from "../../../replication/replicator.js";
-import { ReadRouter } from "../../../sqlite/listener/leader-reads/router.js";
-import { ReadServer } from "../../../sqlite/listener/leader-reads/server.js";
-import type { SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
-import type { WithReaders } from "../../../sqlite/session/deps.js";
-import type { Readers } from "../../../sqlite/session/readers.js";
+import type { Config } from "../../../config/index.ts";
+import { isLocalLevel } from "../../../replication/replicator.ts";
+import { ReadRouter } from "../../../sqlite/listener/leader-reads/router.ts";
+import { ReadServer } from "../../../sqlite/listener/leader-reads/server.ts";
+import type { SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.ts";
+import type { WithReaders } from "../../../sqlite/session/deps.ts";
+import type { Readers } from "../../../sqlite/session/readers.ts";
 
 /**
  * Chooses the node for the reads of a listener's clients, and serves other members.

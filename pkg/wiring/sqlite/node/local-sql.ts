@@ -1,11 +1,11 @@
 import type { RequestListener } from "node:http";
-import type { Config } from "../../../config/index.js";
-import { limitsWithin } from "../../../hrana/limits.js";
-import { HranaServer } from "../../../hrana/server.js";
-import { heapLimitBytes } from "../../../runtime/node/thread-limits.js";
-import { threadProgram } from "../../../runtime/node/threads.js";
-import { ReaderProcesses } from "../../../sqlite/listener/reader-process/reader-processes.js";
-import type { SqliteNode, SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
+import type { Config } from "../../../config/index.ts";
+import { limitsWithin } from "../../../hrana/limits.ts";
+import { HranaServer } from "../../../hrana/server.ts";
+import { heapLimitBytes } from "../../../runtime/node/thread-limits.ts";
+import { threadProgram } from "../../../runtime/node/threads.ts";
+import { ReaderProcesses } from "../../../sqlite/listener/reader-process/reader-processes.ts";
+import type { SqliteNode, SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.ts";
 
 /** Serves `nornicctl sql` and `export` on the socket in the data directory, until the node stops. */
 export function serveLocalSql(

@@ -1,23 +1,23 @@
 import { existsSync, statSync } from "node:fs";
 import type { RequestListener } from "node:http";
 import path from "node:path";
-import type { ExtendAdmin } from "../../../admin/admin-listener.js";
-import type { Config } from "../../../config/index.js";
-import { sqliteFile } from "../../../data-dir/layout.js";
-import { expectSupervisors } from "../../../replication/client/cluster-application.js";
-import { threadProgram } from "../../../runtime/node/threads.js";
-import type { CheckedDefinition } from "../../../sqlite/api/definition.js";
-import type { SqliteHandle } from "../../../sqlite/api/types.js";
-import { invalid } from "../../../sqlite/errors.js";
-import { serveReclaim } from "../../../sqlite/node/reclaim.js";
-import { SqliteNode, type SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
-import { SqliteMachine, type SqliteMachineDeps } from "../../../sqlite/replica/machine.js";
-import { checkStateKind } from "../../kinds/check-kind.js";
-import { SQLITE_KIND } from "../../kinds/sqlite.js";
-import type { LocalAdmin } from "../../local-admin.js";
-import { openNode, withReplica } from "../../open-node.js";
-import type { NodeArguments } from "../../settings/config-sources.js";
-import { Transactions } from "./transactions.js";
+import type { ExtendAdmin } from "../../../admin/admin-listener.ts";
+import type { Config } from "../../../config/index.ts";
+import { sqliteFile } from "../../../data-dir/layout.ts";
+import { expectSupervisors } from "../../../replication/client/cluster-application.ts";
+import { threadProgram } from "../../../runtime/node/threads.ts";
+import type { CheckedDefinition } from "../../../sqlite/api/definition.ts";
+import type { SqliteHandle } from "../../../sqlite/api/types.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import { serveReclaim } from "../../../sqlite/node/reclaim.ts";
+import { SqliteNode, type SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.ts";
+import { SqliteMachine, type SqliteMachineDeps } from "../../../sqlite/replica/machine.ts";
+import { checkStateKind } from "../../kinds/check-kind.ts";
+import { SQLITE_KIND } from "../../kinds/sqlite.ts";
+import type { LocalAdmin } from "../../local-admin.ts";
+import { openNode, withReplica } from "../../open-node.ts";
+import type { NodeArguments } from "../../settings/config-sources.ts";
+import { Transactions } from "./transactions.ts";
 
 interface LocalOptions extends NodeArguments, Pick<SqliteMachineDeps, "relayFunctions"> {
   readonly localAdmin?: LocalAdmin;
@@ -63,7 +63,7 @@ export async function openInThisThread(
     let transactions: Transactions;
     let openLocalSql: (() => Promise<RequestListener>) | undefined;
     const extendAdmin: ExtendAdmin = async (metrics) =>
-      (await import("./admin-extension.js")).sqliteAdmin(transactions, metrics, openLocalSql);
+      (await import("./admin-extension.ts")).sqliteAdmin(transactions, metrics, openLocalSql);
     const all = {
       ...options,
       extendAdmin,
@@ -88,7 +88,7 @@ export async function openInThisThread(
       transactions = new Transactions(node, system);
       if (!definition.hasOnlyFiles)
         openLocalSql = async () =>
-          (await import("./local-sql.js")).serveLocalSql(node, deps, config);
+          (await import("./local-sql.ts")).serveLocalSql(node, deps, config);
       serveReclaim(node, machine, replicator);
       await options.onCreated?.(node, machine);
       await node.start();
@@ -109,6 +109,6 @@ async function createNode(
   metrics: LocalOptions["metrics"],
 ): Promise<SqliteNode> {
   if (config.hrana === undefined) return new SqliteNode(deps);
-  const { ServingNode } = await import("./serving-node.js");
+  const { ServingNode } = await import("./serving-node.ts");
   return new ServingNode(deps, config, config.hrana.address, metrics);
 }

@@ -7,27 +7,27 @@ import {
   PENDING_RESTORE,
   sqliteFile,
   walDirectory,
-} from "../../../data-dir/layout.js";
-import { OWN_PREFIX } from "../../../files/listed-paths.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Entry } from "../../../replication/ports/index.js";
-import { SkipList } from "../../../replication/skip/skip-list.js";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { nodeFileSystem } from "../../../runtime/node/file-system.js";
-import { syncFileNow } from "../../../runtime/node/sync-path.js";
-import { isMountPoint } from "../../../runtime/node/volume.js";
-import { setAccess } from "../../../sqlite/adoption/guard/file-attributes.js";
+} from "../../../data-dir/layout.ts";
+import { OWN_PREFIX } from "../../../files/listed-paths.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Entry } from "../../../replication/ports/index.ts";
+import { SkipList } from "../../../replication/skip/skip-list.ts";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { nodeFileSystem } from "../../../runtime/node/file-system.ts";
+import { syncFileNow } from "../../../runtime/node/sync-path.ts";
+import { isMountPoint } from "../../../runtime/node/volume.ts";
+import { setAccess } from "../../../sqlite/adoption/guard/file-attributes.ts";
 import {
   examinePath,
   plainAttributes,
   replaceGuardBy,
-} from "../../../sqlite/adoption/guard/guard-file.js";
-import { invalid } from "../../../sqlite/errors.js";
-import { withConnection } from "../../../sqlite/file/connection.js";
-import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.js";
-import { readLog } from "../../../wal/index.js";
-import { hasMembership } from "../../modes/mode-change.js";
-import { restorePlainFiles } from "../../restore/sqlite-file.js";
+} from "../../../sqlite/adoption/guard/guard-file.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import { withConnection } from "../../../sqlite/file/connection.ts";
+import { stoppedReplica } from "../../../sqlite/replica/stopped-replica.ts";
+import { readLog } from "../../../wal/index.ts";
+import { hasMembership } from "../../modes/mode-change.ts";
+import { restorePlainFiles } from "../../restore/sqlite-file.ts";
 
 export interface StoppedExport {
   readonly position: number;

@@ -2,11 +2,11 @@ import {
   type ApplicationStatus,
   BLOCKED_MS,
   blockedText,
-} from "../../../replication/client/application-status.js";
-import { PortWatch, portOf } from "../../../runtime/node/listening-port.js";
-import { systemTimers } from "../../../runtime/node/time.js";
-import { delay } from "../../../runtime/time.js";
-import type { LocalClients } from "../../../sqlite/drivers/server/clients.js";
+} from "../../../replication/client/application-status.ts";
+import { PortWatch, portOf } from "../../../runtime/node/listening-port.ts";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { delay } from "../../../runtime/time.ts";
+import type { LocalClients } from "../../../sqlite/drivers/server/clients.ts";
 
 const PORT_POLL_MS = 250;
 

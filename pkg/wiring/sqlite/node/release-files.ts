@@ -5,10 +5,10 @@
 
 import { readFileSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { FILES } from "../../../data-dir/layout.js";
-import { FILE_LIMITS } from "../../../files/limits.js";
-import type { FileService } from "../../../files/node/service.js";
-import { repeatInBackground } from "../../../runtime/node/time.js";
+import { FILES } from "../../../data-dir/layout.ts";
+import { FILE_LIMITS } from "../../../files/limits.ts";
+import type { FileService } from "../../../files/node/service.ts";
+import { repeatInBackground } from "../../../runtime/node/time.ts";
 
 export class ReleaseFiles {
   readonly #service: FileService;

@@ -4,23 +4,23 @@
  */
 
 import path from "node:path";
-import { sh } from "../../../base/shell.js";
-import { type FileSettings, ListedPaths } from "../../../files/listed-paths.js";
-import type { FileService } from "../../../files/node/service.js";
-import { attempt } from "../../../files/unlisted/record.js";
-import { problem } from "../../../replication/catalogue.js";
-import { pathDefectIn, reportStateProblems } from "../../../replication/client/state-problems.js";
-import type { HealthProblem } from "../../../replication/problem.js";
-import { canonicalPath } from "../../../runtime/node/canonical-path.js";
-import { repeatInBackground } from "../../../runtime/node/time.js";
-import { LoggedFiles } from "../../../sqlite/file/file-tables.js";
-import { readMetadata } from "../../../sqlite/file/metadata.js";
-import { nameOf, pathBelow } from "../../../sqlite/format/files.js";
-import { hasSamePaths, type ServedList } from "../../../sqlite/format/served-list.js";
-import { isAdoptable } from "../../../sqlite/writer/adopt.js";
-import type { HostedNode } from "./application-node.js";
-import { leftDatabaseOf } from "./application-path.js";
-import { listFormerDatabase } from "./former-database.js";
+import { sh } from "../../../base/shell.ts";
+import { type FileSettings, ListedPaths } from "../../../files/listed-paths.ts";
+import type { FileService } from "../../../files/node/service.ts";
+import { attempt } from "../../../files/unlisted/record.ts";
+import { problem } from "../../../replication/catalogue.ts";
+import { pathDefectIn, reportStateProblems } from "../../../replication/client/state-problems.ts";
+import type { HealthProblem } from "../../../replication/problem.ts";
+import { canonicalPath } from "../../../runtime/node/canonical-path.ts";
+import { repeatInBackground } from "../../../runtime/node/time.ts";
+import { LoggedFiles } from "../../../sqlite/file/file-tables.ts";
+import { readMetadata } from "../../../sqlite/file/metadata.ts";
+import { nameOf, pathBelow } from "../../../sqlite/format/files.ts";
+import { hasSamePaths, type ServedList } from "../../../sqlite/format/served-list.ts";
+import { isAdoptable } from "../../../sqlite/writer/adopt.ts";
+import type { HostedNode } from "./application-node.ts";
+import { leftDatabaseOf } from "./application-path.ts";
+import { listFormerDatabase } from "./former-database.ts";
 
 const CHECK_MS = 1_000;
 /** An examination may read the name of every file, so it waits this many checks unless a list has changed. */

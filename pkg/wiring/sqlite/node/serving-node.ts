@@ -1,32 +1,32 @@
-import { SERVICE_LIMITS } from "../../../admin/limits.js";
-import { authenticationOf, reloadTokens } from "../../../admin/listeners/authentication.js";
-import { clientTlsOf, renewedClientTls } from "../../../admin/listeners/client-tls.js";
-import { originPolicyOf } from "../../../admin/listeners/origin-policy.js";
-import type { MemoryMonitor } from "../../../admin/memory/memory-monitor.js";
-import { monitorProcess, planOfBudget } from "../../../admin/memory/process-budget.js";
-import { runChecks } from "../../../admin/monitoring/health-checks.js";
-import { readAvailability } from "../../../admin/read-availability.js";
-import { formatHostPort } from "../../../config/address.js";
-import type { Config } from "../../../config/index.js";
-import type { HranaNode } from "../../../hrana/context.js";
-import { limitsWithin } from "../../../hrana/limits.js";
-import { HranaServer } from "../../../hrana/server.js";
-import { applicationOf } from "../../../replication/client/application-status.js";
-import { reportStateProblems } from "../../../replication/client/state-problems.js";
-import { explainAddressError } from "../../../replication/listen-error.js";
-import type { Address, Metrics } from "../../../runtime/index.js";
-import { processMemoryPlan } from "../../../runtime/node/process-memory.js";
-import { heapLimitBytes } from "../../../runtime/node/thread-limits.js";
-import { threadProgram } from "../../../runtime/node/threads.js";
-import { ReaderProcesses } from "../../../sqlite/listener/reader-process/reader-processes.js";
-import { SqliteNode, type SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.js";
+import { SERVICE_LIMITS } from "../../../admin/limits.ts";
+import { authenticationOf, reloadTokens } from "../../../admin/listeners/authentication.ts";
+import { clientTlsOf, renewedClientTls } from "../../../admin/listeners/client-tls.ts";
+import { originPolicyOf } from "../../../admin/listeners/origin-policy.ts";
+import type { MemoryMonitor } from "../../../admin/memory/memory-monitor.ts";
+import { monitorProcess, planOfBudget } from "../../../admin/memory/process-budget.ts";
+import { runChecks } from "../../../admin/monitoring/health-checks.ts";
+import { readAvailability } from "../../../admin/read-availability.ts";
+import { formatHostPort } from "../../../config/address.ts";
+import type { Config } from "../../../config/index.ts";
+import type { HranaNode } from "../../../hrana/context.ts";
+import { limitsWithin } from "../../../hrana/limits.ts";
+import { HranaServer } from "../../../hrana/server.ts";
+import { applicationOf } from "../../../replication/client/application-status.ts";
+import { reportStateProblems } from "../../../replication/client/state-problems.ts";
+import { explainAddressError } from "../../../replication/listen-error.ts";
+import type { Address, Metrics } from "../../../runtime/index.ts";
+import { processMemoryPlan } from "../../../runtime/node/process-memory.ts";
+import { heapLimitBytes } from "../../../runtime/node/thread-limits.ts";
+import { threadProgram } from "../../../runtime/node/threads.ts";
+import { ReaderProcesses } from "../../../sqlite/listener/reader-process/reader-processes.ts";
+import { SqliteNode, type SqliteNodeDeps } from "../../../sqlite/node/sqlite-node.ts";
 import {
   type SecretWatcher,
   secretDigests,
   watchSecretFiles,
-} from "../../settings/secret-files.js";
-import { ReplicatedFlags } from "./flag-store.js";
-import { listenerReads } from "./listener-reads.js";
+} from "../../settings/secret-files.ts";
+import { ReplicatedFlags } from "./flag-store.ts";
+import { listenerReads } from "./listener-reads.ts";
 
 /** The rest of the memory budget is for the processes that run queries. */
 const OWN_SHARE = 5 / 8;

@@ -1,10 +1,10 @@
-import type { Activity } from "../../../hrana/open-streams.js";
-import type { HranaServer } from "../../../hrana/server.js";
-import type { AnyReplicator } from "../../../replication/client/index.js";
-import { COORDINATE_ACTION } from "../../../replication/mode/write-gate.js";
-import type { Clock, Random } from "../../../runtime/index.js";
-import type { Importer } from "../../../sqlite/adoption/importer.js";
-import type { GateRequest, LockStatus } from "../../../sqlite/format/gate-protocol.js";
+import type { Activity } from "../../../hrana/open-streams.ts";
+import type { HranaServer } from "../../../hrana/server.ts";
+import type { AnyReplicator } from "../../../replication/client/index.ts";
+import { COORDINATE_ACTION } from "../../../replication/mode/write-gate.ts";
+import type { Clock, Random } from "../../../runtime/index.ts";
+import type { Importer } from "../../../sqlite/adoption/importer.ts";
+import type { GateRequest, LockStatus } from "../../../sqlite/format/gate-protocol.ts";
 
 /** The topic, its request and its response are a peer format. */
 const TOPIC = "sqlite transactions";

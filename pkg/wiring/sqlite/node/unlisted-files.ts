@@ -1,10 +1,10 @@
-import type { FileSettings } from "../../../files/listed-paths.js";
-import { UnlistedFiles } from "../../../files/node/unlisted.js";
-import { writePolicy } from "../../../files/unlisted/policy.js";
-import type { WriteState } from "../../../files/unlisted/record.js";
-import { reportStateProblems } from "../../../replication/client/state-problems.js";
-import type { Logger } from "../../../runtime/index.js";
-import type { SqliteNode } from "../../../sqlite/node/sqlite-node.js";
+import type { FileSettings } from "../../../files/listed-paths.ts";
+import { UnlistedFiles } from "../../../files/node/unlisted.ts";
+import { writePolicy } from "../../../files/unlisted/policy.ts";
+import type { WriteState } from "../../../files/unlisted/record.ts";
+import { reportStateProblems } from "../../../replication/client/state-problems.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import type { SqliteNode } from "../../../sqlite/node/sqlite-node.ts";
 
 export interface UnlistedDeps {
   readonly node: SqliteNode;

@@ -1,28 +1,28 @@
-import { messageOf } from "../../../base/message-of.js";
-import { localSocket } from "../../../data-dir/layout.js";
-import { ReplicationError } from "../../../replication/errors.js";
-import type { Cancel } from "../../../runtime/index.js";
-import { groupOwner } from "../../../runtime/node/group-owner.js";
-import { connectLocal } from "../../../runtime/node/local-socket.js";
-import { isRunning } from "../../../runtime/node/processes.js";
-import { systemRandom } from "../../../runtime/node/random.js";
-import { codeOf } from "../../../runtime/node/system-error.js";
-import { systemTimers } from "../../../runtime/node/time.js";
-import { withHint } from "../../../sqlite/drivers/errors.js";
-import { DRIVER_LIMITS } from "../../../sqlite/drivers/limits.js";
-import { fileForms, type Hello, LINK_VERSION } from "../../../sqlite/drivers/link/frames.js";
+import { messageOf } from "../../../base/message-of.ts";
+import { localSocket } from "../../../data-dir/layout.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import type { Cancel } from "../../../runtime/index.ts";
+import { groupOwner } from "../../../runtime/node/group-owner.ts";
+import { connectLocal } from "../../../runtime/node/local-socket.ts";
+import { isRunning } from "../../../runtime/node/processes.ts";
+import { systemRandom } from "../../../runtime/node/random.ts";
+import { codeOf } from "../../../runtime/node/system-error.ts";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { withHint } from "../../../sqlite/drivers/errors.ts";
+import { DRIVER_LIMITS } from "../../../sqlite/drivers/limits.ts";
+import { fileForms, type Hello, LINK_VERSION } from "../../../sqlite/drivers/link/frames.ts";
 import {
   type ConnectionEvents,
   DriverLink,
   type NodeConnection,
-} from "../../../sqlite/drivers/link/link.js";
-import { connectToNode } from "../../../sqlite/drivers/link/socket-connection.js";
-import type { DriverCall } from "../../../sqlite/drivers/protocol.js";
-import { invalid } from "../../../sqlite/errors.js";
-import { takeHasRead } from "../../../sqlite/remote/local-reads.js";
-import { NO_RESPONSE } from "../../../sqlite/remote/protocol.js";
-import { requestNodeFromMainThread } from "../main-thread-node.js";
-import type { DriversRole, Post, RunningRole } from "./thread-messages.js";
+} from "../../../sqlite/drivers/link/link.ts";
+import { connectToNode } from "../../../sqlite/drivers/link/socket-connection.ts";
+import type { DriverCall } from "../../../sqlite/drivers/protocol.ts";
+import { invalid } from "../../../sqlite/errors.ts";
+import { takeHasRead } from "../../../sqlite/remote/local-reads.ts";
+import { NO_RESPONSE } from "../../../sqlite/remote/protocol.ts";
+import { requestNodeFromMainThread } from "../main-thread-node.ts";
+import type { DriversRole, Post, RunningRole } from "./thread-messages.ts";
 
 /** The errors of a socket on which no node listens at present. */
 const NO_LISTENER = ["ENOENT", "ENOTDIR", "ECONNREFUSED", "ECONNRESET", "EAGAIN"];
@@ -158,7 +158,7 @@ class NodeFinder {
       events.onLost(refusal);
     };
     try {
-      const { hostInThread } = await import("./host-in-thread.js");
+      const { hostInThread } = await import("./host-in-thread.ts");
       return await hostInThread(host, this.#hello, this.#post, { ...events, onLost });
     } catch (error) {
       this.#obstacle = messageOf(error);

@@ -1,12 +1,12 @@
-import { noMetrics } from "../../../runtime/index.js";
-import { systemTimers } from "../../../runtime/node/time.js";
-import { relayFunctions } from "../../../sqlite/remote/function-relay.js";
-import { NodeServer } from "../../../sqlite/remote/node-server.js";
-import { toFailure } from "../../../sqlite/remote/protocol.js";
-import { MetricBatcher, observedMetrics } from "../../forwarding-metrics.js";
-import { openInThisThread } from "../node/open-in-this-thread.js";
-import { threadLogger } from "./thread-logger.js";
-import { type HandleRole, type Post, type RunningRole, unpackConfig } from "./thread-messages.js";
+import { noMetrics } from "../../../runtime/index.ts";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { relayFunctions } from "../../../sqlite/remote/function-relay.ts";
+import { NodeServer } from "../../../sqlite/remote/node-server.ts";
+import { toFailure } from "../../../sqlite/remote/protocol.ts";
+import { MetricBatcher, observedMetrics } from "../../forwarding-metrics.ts";
+import { openInThisThread } from "../node/open-in-this-thread.ts";
+import { threadLogger } from "./thread-logger.ts";
+import { type HandleRole, type Post, type RunningRole, unpackConfig } from "./thread-messages.ts";
 
 /** In the node's thread: starts the node of `openSqlite`, and runs the calls of its handle. */
 export function serveHandle(role: HandleRole, post: Post): RunningRole {

@@ -1,9 +1,9 @@
-import type { Hello } from "../../../sqlite/drivers/link/frames.js";
-import type { ConnectionEvents, NodeConnection } from "../../../sqlite/drivers/link/link.js";
-import { hostApplicationNode } from "../node/application-node.js";
-import { reportUnlistedFiles } from "../node/unlisted-files.js";
-import { threadLogger } from "./thread-logger.js";
-import { type DriversRole, type Post, unpackConfig } from "./thread-messages.js";
+import type { Hello } from "../../../sqlite/drivers/link/frames.ts";
+import type { ConnectionEvents, NodeConnection } from "../../../sqlite/drivers/link/link.ts";
+import { hostApplicationNode } from "../node/application-node.ts";
+import { reportUnlistedFiles } from "../node/unlisted-files.ts";
+import { threadLogger } from "./thread-logger.ts";
+import { type DriversRole, type Post, unpackConfig } from "./thread-messages.ts";
 
 /** Starts the machine's node in the thread beside the application's main thread, and connects to it. */
 export async function hostInThread(

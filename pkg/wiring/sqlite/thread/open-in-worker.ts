@@ -1,25 +1,25 @@
 import path from "node:path";
 import type { Worker } from "node:worker_threads";
-import { once } from "../../../base/index.js";
-import type { Config } from "../../../config/index.js";
-import { sqliteFile } from "../../../data-dir/layout.js";
-import type { Logger } from "../../../runtime/index.js";
-import { noMetrics } from "../../../runtime/index.js";
-import { systemClock, systemTimers } from "../../../runtime/node/time.js";
-import type { CheckedDefinition } from "../../../sqlite/api/definition.js";
-import type { SqliteHandle } from "../../../sqlite/api/types.js";
-import { blockingChannel } from "../../../sqlite/blocking-port.js";
-import { serveFunctions } from "../../../sqlite/remote/function-relay.js";
-import { LocalQueries } from "../../../sqlite/remote/local-queries.js";
-import type { NodeClient } from "../../../sqlite/remote/node-client.js";
-import { DATABASE, type Response, toFailure, unwrap } from "../../../sqlite/remote/protocol.js";
-import { RemoteDatabase } from "../../../sqlite/remote/remote-database.js";
-import { remoteReplicator } from "../../../sqlite/remote/remote-replicator.js";
-import { closedError } from "../../../sqlite/replica/thread.js";
-import { type MetricUpdate, recorderOf } from "../../forwarding-metrics.js";
-import type { NodeArguments } from "../../settings/config-sources.js";
-import { startNodeThread } from "./start-node-thread.js";
-import { type HandleRole, packConfig } from "./thread-messages.js";
+import { once } from "../../../base/index.ts";
+import type { Config } from "../../../config/index.ts";
+import { sqliteFile } from "../../../data-dir/layout.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { noMetrics } from "../../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import type { CheckedDefinition } from "../../../sqlite/api/definition.ts";
+import type { SqliteHandle } from "../../../sqlite/api/types.ts";
+import { blockingChannel } from "../../../sqlite/blocking-port.ts";
+import { serveFunctions } from "../../../sqlite/remote/function-relay.ts";
+import { LocalQueries } from "../../../sqlite/remote/local-queries.ts";
+import type { NodeClient } from "../../../sqlite/remote/node-client.ts";
+import { DATABASE, type Response, toFailure, unwrap } from "../../../sqlite/remote/protocol.ts";
+import { RemoteDatabase } from "../../../sqlite/remote/remote-database.ts";
+import { remoteReplicator } from "../../../sqlite/remote/remote-replicator.ts";
+import { closedError } from "../../../sqlite/replica/thread.ts";
+import { type MetricUpdate, recorderOf } from "../../forwarding-metrics.ts";
+import type { NodeArguments } from "../../settings/config-sources.ts";
+import { startNodeThread } from "./start-node-thread.ts";
+import { type HandleRole, packConfig } from "./thread-messages.ts";
 
 /** Starts a SQLite node in a thread of its own, and returns a handle that calls it. */
 export async function openInWorker(

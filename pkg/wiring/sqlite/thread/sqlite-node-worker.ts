@@ -1,9 +1,9 @@
 /** The thread that runs or reaches a SQLite node while the application's thread is blocked. */
 
 import { workerData } from "node:worker_threads";
-import { send } from "../../../sqlite/blocking-port.js";
-import type { ToNodeThread } from "../../../sqlite/remote/protocol.js";
-import type { NodeThreadData, Post } from "./thread-messages.js";
+import { send } from "../../../sqlite/blocking-port.ts";
+import type { ToNodeThread } from "../../../sqlite/remote/protocol.ts";
+import type { NodeThreadData, Post } from "./thread-messages.ts";
 
 const { channel, role } = workerData as NodeThreadData;
 const post: Post = (message) => send(channel, message);
@@ -14,8 +14,8 @@ process.on("exit", (code) => post({ kind: "exit", reason: `it exited with code $
 
 const running =
   role.kind === "handle"
-    ? (await import("./handle-role.js")).serveHandle(role, post)
-    : (await import("./drivers-role.js")).serveDrivers(role, post);
+    ? (await import("./handle-role.ts")).serveHandle(role, post)
+    : (await import("./drivers-role.ts")).serveDrivers(role, post);
 
 channel.port.on("message", (message: ToNodeThread) => {
   if (message.kind === "ping") return post({ kind: "pong" });

@@ -1,17 +1,17 @@
 import path from "node:path";
 import { isMainThread } from "node:worker_threads";
-import { once } from "../../../base/index.js";
-import { pipeDirectory, sqliteFile } from "../../../data-dir/layout.js";
-import type { Logger } from "../../../runtime/index.js";
-import { systemClock } from "../../../runtime/node/time.js";
-import { withoutPreloads } from "../../../runtime/node/without-preloads.js";
-import { DriverNode } from "../../../sqlite/drivers/node.js";
-import { StatusView } from "../../../sqlite/remote/read-status.js";
-import type { ApplicationSettings } from "../application-settings.js";
-import type { NodeLocation } from "../client-variables.js";
-import { severalWriters } from "../file-settings.js";
-import { startNodeThread } from "./start-node-thread.js";
-import { type DriversRole, packConfig } from "./thread-messages.js";
+import { once } from "../../../base/index.ts";
+import { pipeDirectory, sqliteFile } from "../../../data-dir/layout.ts";
+import type { Logger } from "../../../runtime/index.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { withoutPreloads } from "../../../runtime/node/without-preloads.ts";
+import { DriverNode } from "../../../sqlite/drivers/node.ts";
+import { StatusView } from "../../../sqlite/remote/read-status.ts";
+import type { ApplicationSettings } from "../application-settings.ts";
+import type { NodeLocation } from "../client-variables.ts";
+import { severalWriters } from "../file-settings.ts";
+import { startNodeThread } from "./start-node-thread.ts";
+import { type DriversRole, packConfig } from "./thread-messages.ts";
 
 export interface DriverNodeOptions extends NodeLocation {
   readonly logger: Logger;

@@ -1,10 +1,10 @@
 import type { Worker, WorkerOptions } from "node:worker_threads";
-import type { Logger } from "../../../runtime/index.js";
-import { WIDE_THREAD_LIMITS } from "../../../runtime/node/thread-limits.js";
-import { startThread, threadProgram } from "../../../runtime/node/threads.js";
-import { blockingChannel } from "../../../sqlite/blocking-port.js";
-import { NodeClient } from "../../../sqlite/remote/node-client.js";
-import type { NodeThreadData } from "./thread-messages.js";
+import type { Logger } from "../../../runtime/index.ts";
+import { WIDE_THREAD_LIMITS } from "../../../runtime/node/thread-limits.ts";
+import { startThread, threadProgram } from "../../../runtime/node/threads.ts";
+import { blockingChannel } from "../../../sqlite/blocking-port.ts";
+import { NodeClient } from "../../../sqlite/remote/node-client.ts";
+import type { NodeThreadData } from "./thread-messages.ts";
 
 /** Starts the thread of `sqlite-node-worker.ts`, and returns at once. */
 export function startNodeThread(

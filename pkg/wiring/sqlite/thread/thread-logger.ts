@@ -1,6 +1,6 @@
-import type { Logger } from "../../../runtime/index.js";
-import { forwardingLogger } from "../../forwarding-logger.js";
-import type { Post } from "./thread-messages.js";
+import type { Logger } from "../../../runtime/index.ts";
+import { forwardingLogger } from "../../forwarding-logger.ts";
+import type { Post } from "./thread-messages.ts";
 
 /** Sends the lines on the channel that the application's thread also reads while it is blocked. */
 export function threadLogger(post: Post): Logger {

@@ -1,11 +1,11 @@
-import type { Config } from "../../../config/index.js";
-import { Secret } from "../../../config/secret.js";
-import type { CheckedDefinition } from "../../../sqlite/api/definition.js";
-import type { BlockingPort } from "../../../sqlite/blocking-port.js";
-import type { FromNodeThread, ToNodeThread } from "../../../sqlite/remote/protocol.js";
-import type { CreateReplicatorOptions } from "../../replicator-options.js";
-import type { ApplicationSettings } from "../application-settings.js";
-import type { NodeLocation } from "../client-variables.js";
+import type { Config } from "../../../config/index.ts";
+import { Secret } from "../../../config/secret.ts";
+import type { CheckedDefinition } from "../../../sqlite/api/definition.ts";
+import type { BlockingPort } from "../../../sqlite/blocking-port.ts";
+import type { FromNodeThread, ToNodeThread } from "../../../sqlite/remote/protocol.ts";
+import type { CreateReplicatorOptions } from "../../replicator-options.ts";
+import type { ApplicationSettings } from "../application-settings.ts";
+import type { NodeLocation } from "../client-variables.ts";
 
 interface PackedNode {
   /** From `packConfig`. */

@@ -1,22 +1,22 @@
 import { parseArgs } from "node:util";
-import { withPeers } from "../../../../cmd/nornicctl/commands/rebuild/take-inventory.js";
-import { declareLost } from "../../../../cmd/nornicctl/commands/recover/declare-lost.js";
-import { forceVoter } from "../../../../cmd/nornicctl/commands/recover.js";
+import { withPeers } from "../../../../cmd/nornicctl/commands/rebuild/take-inventory.ts";
+import { declareLost } from "../../../../cmd/nornicctl/commands/recover/declare-lost.ts";
+import { forceVoter } from "../../../../cmd/nornicctl/commands/recover.ts";
 import {
   chooseSide,
   type Plan,
   planText,
   type Step,
-} from "../../../../cmd/nornicctl/doctor/recovery/plan.js";
-import { planCopies } from "../../../../cmd/nornicctl/doctor/recovery/plan-copies.js";
-import { planStoppedFork } from "../../../../cmd/nornicctl/doctor/recovery/stopped-fork.js";
-import type { LoadedConfig } from "../../../../pkg/config/index.js";
-import { rejoin } from "../../../../pkg/data-dir/rejoin.js";
-import { directoryCopies } from "../../../../pkg/wiring/copies/directory-copies.js";
-import type { NodeSystem } from "../../../../pkg/wiring/node-system.js";
-import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.js";
-import { DIRECTORIES } from "../layout.js";
-import type { Machine } from "../machine.js";
+} from "../../../../cmd/nornicctl/doctor/recovery/plan.ts";
+import { planCopies } from "../../../../cmd/nornicctl/doctor/recovery/plan-copies.ts";
+import { planStoppedFork } from "../../../../cmd/nornicctl/doctor/recovery/stopped-fork.ts";
+import type { LoadedConfig } from "../../../../pkg/config/index.ts";
+import { rejoin } from "../../../../pkg/data-dir/rejoin.ts";
+import { directoryCopies } from "../../../../pkg/wiring/copies/directory-copies.ts";
+import type { NodeSystem } from "../../../../pkg/wiring/node-system.ts";
+import { salvageSuperseded } from "../../../../pkg/wiring/salvage-superseded.ts";
+import { DIRECTORIES } from "../layout.ts";
+import type { Machine } from "../machine.ts";
 
 export interface Flags {
   readonly lost?: readonly string[];

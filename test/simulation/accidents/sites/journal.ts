@@ -1,4 +1,4 @@
-import type { World } from "../world.js";
+import type { World } from "../world.ts";
 
 /** The writes that a state has applied, oldest first. */
 export type Order = readonly string[];

@@ -1,8 +1,8 @@
-import { HistoryKeeper } from "../../../../pkg/replication/driver/history-keeper.js";
-import { HISTORY_RULES, NodeHistory } from "../../../../pkg/replication/history/index.js";
-import { BOOTSTRAP_RULES } from "../../../../pkg/replication/raft/membership/discovery-plan.js";
-import type { Mutation } from "../mutations.js";
-import { override } from "../override.js";
+import { HistoryKeeper } from "../../../../pkg/replication/driver/history-keeper.ts";
+import { HISTORY_RULES, NodeHistory } from "../../../../pkg/replication/history/index.ts";
+import { BOOTSTRAP_RULES } from "../../../../pkg/replication/raft/membership/discovery-plan.ts";
+import type { Mutation } from "../mutations.ts";
+import { override } from "../override.ts";
 
 /** Holds the fence in memory only. */
 function recordFence(this: NodeHistory, value: unknown): void {

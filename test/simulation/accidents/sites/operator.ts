@@ -1,11 +1,11 @@
-import type { Plan } from "../../../../cmd/nornicctl/doctor/recovery/plan.js";
-import { isTermOfNewHistory } from "../../../../pkg/base/new-history.js";
-import { walDirectory } from "../../../../pkg/data-dir/layout.js";
-import { readLog } from "../../../../pkg/wal/index.js";
-import { DIRECTORIES } from "../layout.js";
-import { type Machine, STOPS } from "../machine.js";
-import { type Flags, planOf, runStep } from "./doctor.js";
-import type { Sites } from "./sites.js";
+import type { Plan } from "../../../../cmd/nornicctl/doctor/recovery/plan.ts";
+import { isTermOfNewHistory } from "../../../../pkg/base/new-history.ts";
+import { walDirectory } from "../../../../pkg/data-dir/layout.ts";
+import { readLog } from "../../../../pkg/wal/index.ts";
+import { DIRECTORIES } from "../layout.ts";
+import { type Machine, STOPS } from "../machine.ts";
+import { type Flags, planOf, runStep } from "./doctor.ts";
+import type { Sites } from "./sites.ts";
 
 const ATTEMPTS_MAX = 8;
 

@@ -1,14 +1,14 @@
-import { increment } from "../../../support/counter-machine.js";
-import { type SeededRandom, seededRandom } from "../../../support/index.js";
-import type { Configuration, Layout } from "../layout.js";
-import { union, without } from "../ledger.js";
-import { EMPTY_IMAGE, type Machine, STOPS } from "../machine.js";
-import { runScenario } from "../run.js";
-import { type Trace, World } from "../world.js";
-import { describeCall } from "./journal.js";
-import { failOver, readmit } from "./operator.js";
-import { type Arrangement, countersOf, namesOf, orderOf, Sites, siteOf } from "./sites.js";
-import { type StaleEvent, stalePlanScenario } from "./stale-plan.js";
+import { increment } from "../../../support/counter-machine.ts";
+import { type SeededRandom, seededRandom } from "../../../support/index.ts";
+import type { Configuration, Layout } from "../layout.ts";
+import { union, without } from "../ledger.ts";
+import { EMPTY_IMAGE, type Machine, STOPS } from "../machine.ts";
+import { runScenario } from "../run.ts";
+import { type Trace, World } from "../world.ts";
+import { describeCall } from "./journal.ts";
+import { failOver, readmit } from "./operator.ts";
+import { type Arrangement, countersOf, namesOf, orderOf, Sites, siteOf } from "./sites.ts";
+import { type StaleEvent, stalePlanScenario } from "./stale-plan.ts";
 
 export const SITE_CONFIGURATIONS: readonly Configuration[] = ["raft", "regions"];
 

@@ -1,7 +1,7 @@
 import { expect, it, onTestFinished } from "vitest";
-import { runsOf } from "../../../support/lane-sampling.js";
-import { SITE_MUTATIONS } from "./mutations.js";
-import { runSitesSeed, runStalePlan, SITE_CONFIGURATIONS } from "./scenario.js";
+import { runsOf } from "../../../support/lane-sampling.ts";
+import { SITE_MUTATIONS } from "./mutations.ts";
+import { runSitesSeed, runStalePlan, SITE_CONFIGURATIONS } from "./scenario.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
 const COUNT = runsOf(96);

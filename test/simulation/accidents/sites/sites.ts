@@ -1,9 +1,9 @@
-import { type CounterMachine, increment } from "../../../support/counter-machine.js";
-import { SimNetwork } from "../../../support/index.js";
-import { addressOf, listOf, type Settings } from "../layout.js";
-import { Machine } from "../machine.js";
-import type { World } from "../world.js";
-import { Journal, type Order } from "./journal.js";
+import { type CounterMachine, increment } from "../../../support/counter-machine.ts";
+import { SimNetwork } from "../../../support/index.ts";
+import { addressOf, listOf, type Settings } from "../layout.ts";
+import { Machine } from "../machine.ts";
+import type { World } from "../world.ts";
+import { Journal, type Order } from "./journal.ts";
 
 /** A primary region, or mode `raft` with learners or with voters in the other sites. */
 export type Arrangement = "primary region" | "learners" | "voters";

@@ -1,7 +1,7 @@
-import { without } from "../ledger.js";
-import { type Machine, STOPS } from "../machine.js";
-import { doctor, failOver, readmit } from "./operator.js";
-import { namesOf, orderOf, type Sites, siteOf } from "./sites.js";
+import { without } from "../ledger.ts";
+import { type Machine, STOPS } from "../machine.ts";
+import { doctor, failOver, readmit } from "./operator.ts";
+import { namesOf, orderOf, type Sites, siteOf } from "./sites.ts";
 
 /** What happens between the plan of a failover and the start of the recovered node. */
 const EVENTS = [

@@ -1,4 +1,4 @@
-import { NodeArchive } from "../../../../pkg/backup/archive/node-archive.js";
+import { NodeArchive } from "../../../../pkg/backup/archive/node-archive.ts";
 import {
   Archiver,
   type ArchiveSchedule,
@@ -6,14 +6,14 @@ import {
   BackupError,
   type ObjectStore,
   Repository,
-} from "../../../../pkg/backup/index.js";
-import { ClaimFile } from "../../../../pkg/backup/ownership/claim-file.js";
-import { grantOf, requestHandover } from "../../../../pkg/backup/ownership/request-handover.js";
-import { delay, type Logger } from "../../../../pkg/runtime/index.js";
-import type { NodeTime } from "../../../../pkg/simulation/node-time.js";
-import type { MemoryBucket } from "../../../support/backup/memory-bucket.js";
-import { type SeededRandom, SimDisk, type VirtualTime } from "../../../support/index.js";
-import { ListNode } from "./list-node.js";
+} from "../../../../pkg/backup/index.ts";
+import { ClaimFile } from "../../../../pkg/backup/ownership/claim-file.ts";
+import { grantOf, requestHandover } from "../../../../pkg/backup/ownership/request-handover.ts";
+import { delay, type Logger } from "../../../../pkg/runtime/index.ts";
+import type { NodeTime } from "../../../../pkg/simulation/node-time.ts";
+import type { MemoryBucket } from "../../../support/backup/memory-bucket.ts";
+import { type SeededRandom, SimDisk, type VirtualTime } from "../../../support/index.ts";
+import { ListNode } from "./list-node.ts";
 
 export interface World {
   readonly time: VirtualTime;

@@ -5,10 +5,10 @@ import {
   type Repository,
   type RestoredFrom,
   replay,
-} from "../../../../pkg/backup/index.js";
-import { type Position, termOfNewHistory, toLogIndex, toTerm } from "../../../../pkg/base/index.js";
-import { EMPTY_HISTORY, type History } from "../../../../pkg/replication/history/index.js";
-import type { Entry, StateMachine } from "../../../../pkg/replication/ports/index.js";
+} from "../../../../pkg/backup/index.ts";
+import { type Position, termOfNewHistory, toLogIndex, toTerm } from "../../../../pkg/base/index.ts";
+import { EMPTY_HISTORY, type History } from "../../../../pkg/replication/history/index.ts";
+import type { Entry, StateMachine } from "../../../../pkg/replication/ports/index.ts";
 
 /** The durable data of a standalone node whose state is the list of its writes. */
 export class ListNode {

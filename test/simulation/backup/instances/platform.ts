@@ -1,10 +1,10 @@
-import { type ArchiveSchedule, Repository } from "../../../../pkg/backup/index.js";
-import { writesLeftBehind } from "../../../../pkg/backup/left-behind.js";
-import { parseName } from "../../../../pkg/backup/names.js";
-import { MemoryBucket } from "../../../support/backup/memory-bucket.js";
-import { type SeededRandom, seededRandom, VirtualTime } from "../../../support/index.js";
-import { Instance, type World } from "./instance.js";
-import { ListNode } from "./list-node.js";
+import { type ArchiveSchedule, Repository } from "../../../../pkg/backup/index.ts";
+import { writesLeftBehind } from "../../../../pkg/backup/left-behind.ts";
+import { parseName } from "../../../../pkg/backup/names.ts";
+import { MemoryBucket } from "../../../support/backup/memory-bucket.ts";
+import { type SeededRandom, seededRandom, VirtualTime } from "../../../support/index.ts";
+import { Instance, type World } from "./instance.ts";
+import { ListNode } from "./list-node.ts";
 
 interface Write {
   readonly by: Instance;

@@ -1,5 +1,5 @@
-import type { Instance, Trap } from "./instance.js";
-import { Platform } from "./platform.js";
+import type { Instance, Trap } from "./instance.ts";
+import { Platform } from "./platform.ts";
 
 const STEPS = 7;
 const RUNNING = ["restoring", "starting", "serving"] as const;

@@ -1,16 +1,16 @@
 import { expect, it } from "vitest";
-import { CypherEngine, type RuleName } from "../../../../pkg/database/cypher/index.js";
-import { seededRandom } from "../../../../pkg/simulation/index.js";
-import { Session } from "../../cypher/session.js";
-import { canonical } from "../../cypher/tck-values.js";
-import { type Measured, sampleGraph } from "../../cypher/work.js";
-import { repeated, scaled } from "../../lane-sampling.js";
-import { SUBQUERIES } from "../generator/match.js";
-import { queryOf } from "../generator/queries.js";
-import { Source } from "../generator/source.js";
-import { printQuery } from "../print.js";
-import { REWRITES, rewrite } from "./rewrites.js";
-import { Workload } from "./workload.js";
+import { CypherEngine, type RuleName } from "../../../../pkg/database/cypher/index.ts";
+import { seededRandom } from "../../../../pkg/simulation/index.ts";
+import { Session } from "../../cypher/session.ts";
+import { canonical } from "../../cypher/tck-values.ts";
+import { type Measured, sampleGraph } from "../../cypher/work.ts";
+import { repeated, scaled } from "../../lane-sampling.ts";
+import { SUBQUERIES } from "../generator/match.ts";
+import { queryOf } from "../generator/queries.ts";
+import { Source } from "../generator/source.ts";
+import { printQuery } from "../print.ts";
+import { REWRITES, rewrite } from "./rewrites.ts";
+import { Workload } from "./workload.ts";
 
 const FIRST_SEED = Number(process.env.CYPHER_SEED ?? 1);
 const PAIRS = Number(process.env.CYPHER_PAIRS ?? scaled(repeated(200, 500), 10_000));

@@ -1,9 +1,9 @@
 /** Rewrites of a query tree that keep its result, and that should therefore keep its cost. */
 
-import { binary, property, variable } from "../generator/expressions.js";
-import type { Source } from "../generator/source.js";
-import { printLiteral } from "../print.js";
-import type { Chain, Clause, Element, Expression, Link, Match, Pattern } from "../query.js";
+import { binary, property, variable } from "../generator/expressions.ts";
+import type { Source } from "../generator/source.ts";
+import { printLiteral } from "../print.ts";
+import type { Chain, Clause, Element, Expression, Link, Match, Pattern } from "../query.ts";
 
 /** The clauses that replace a MATCH; undefined if the rewrite does not apply to it. */
 type Rewrite = (match: Match, source: Source) => Clause[] | undefined;

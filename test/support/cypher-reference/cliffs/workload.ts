@@ -1,10 +1,10 @@
 /** Generates the queries that an application might run on `sampleGraph`, whose degrees are skewed. */
 
-import { binary, literal, property, variable } from "../generator/expressions.js";
-import { matchOf } from "../generator/optimizer-shapes.js";
-import type { Source } from "../generator/source.js";
-import type { Chain, Clause, Element, Expression, Item, Link, SingleQuery } from "../query.js";
-import { allOf } from "./rewrites.js";
+import { binary, literal, property, variable } from "../generator/expressions.ts";
+import { matchOf } from "../generator/optimizer-shapes.ts";
+import type { Source } from "../generator/source.ts";
+import type { Chain, Clause, Element, Expression, Item, Link, SingleQuery } from "../query.ts";
+import { allOf } from "./rewrites.ts";
 
 type Label = "P" | "H" | "G";
 
@@ -32,13 +32,15 @@ const SCHEMA = {
 const KEYS = { P: ["id", "id", "ts", "u", "no"], H: ["id"], G: ["id"] } as const;
 
 export class Workload {
+  readonly source: Source;
+  readonly size: number;
   readonly #nodes: Bound[] = [];
 
   /** @param size - that of the graph */
-  constructor(
-    readonly source: Source,
-    readonly size: number,
-  ) {}
+  constructor(source: Source, size: number) {
+    this.source = source;
+    this.size = size;
+  }
 
   query(): SingleQuery {
     const { source } = this;

@@ -8,12 +8,12 @@ import type {
   Labels,
   Projection,
   SingleQuery,
-} from "../query.js";
-import { KEYS, LABELS, TYPES } from "./data.js";
-import { property, propertyPredicate, variable } from "./expressions.js";
-import { matchOf } from "./optimizer-shapes.js";
-import { projection } from "./projections.js";
-import type { Scope, Source, Type } from "./source.js";
+} from "../query.ts";
+import { KEYS, LABELS, TYPES } from "./data.ts";
+import { property, propertyPredicate, variable } from "./expressions.ts";
+import { matchOf } from "./optimizer-shapes.ts";
+import { projection } from "./projections.ts";
+import type { Scope, Source, Type } from "./source.ts";
 
 const named = (name: string): Labels => ({ kind: "name", name });
 

@@ -1,8 +1,8 @@
 /** Generates graphs, indexes and parameters from small domains, so that values often collide. */
 
-import type { Graph, Literal, Node, Properties } from "../graph.js";
-import type { Parameters } from "../query.js";
-import type { Source } from "./source.js";
+import type { Graph, Literal, Node, Properties } from "../graph.ts";
+import type { Parameters } from "../query.ts";
+import type { Source } from "./source.ts";
 
 export const LABELS = ["A", "A", "B", "B", "C"];
 export const TYPES = ["R", "R", "S", "S", "T"];

@@ -1,9 +1,9 @@
 /** Generates well-typed expressions. Only a `quotient` can fail at run time. */
 
-import type { Literal } from "../graph.js";
-import type { BinaryOperator, Expression, FunctionName, Labels } from "../query.js";
-import { KEYS, type Key, LABELS, STRINGS, TYPES, valueFor } from "./data.js";
-import { type Choice, namesOf, type Scope, type Source, type Type } from "./source.js";
+import type { Literal } from "../graph.ts";
+import type { BinaryOperator, Expression, FunctionName, Labels } from "../query.ts";
+import { KEYS, type Key, LABELS, STRINGS, TYPES, valueFor } from "./data.ts";
+import { type Choice, namesOf, type Scope, type Source, type Type } from "./source.ts";
 
 const COMPARISONS = ["=", "=", "=", "<>", "<", "<=", ">", ">="] as const;
 const NESTING_MAX = 2;

@@ -8,8 +8,8 @@ import {
   type Pattern,
   type Selector,
   variablesOf,
-} from "../query.js";
-import { binary, condition, variable } from "./expressions.js";
+} from "../query.ts";
+import { binary, condition, variable } from "./expressions.ts";
 import {
   chain,
   declare,
@@ -18,8 +18,8 @@ import {
   predicateChain,
   startMatch,
   variableLength,
-} from "./patterns.js";
-import { namesOf, type Scope, type Source, type Subqueries } from "./source.js";
+} from "./patterns.ts";
+import { namesOf, type Scope, type Source, type Subqueries } from "./source.ts";
 
 /** A clause, and the scope after it. */
 export type Generated<C = Clause> = readonly [clause: C, scope: Scope];

@@ -1,7 +1,7 @@
 /** Generates the query shapes that optimizers treat specially, which random clauses rarely form. */
 
-import type { Chain, Clause, Expression, Item, Match, SingleQuery } from "../query.js";
-import { KEYS, LABELS } from "./data.js";
+import type { Chain, Clause, Expression, Item, Match, SingleQuery } from "../query.ts";
+import { KEYS, LABELS } from "./data.ts";
 import {
   binary,
   call,
@@ -12,11 +12,11 @@ import {
   propertyPredicate,
   valueList,
   variable,
-} from "./expressions.js";
-import { matchClause } from "./match.js";
-import { chain, declare, startMatch } from "./patterns.js";
-import { paging, projection } from "./projections.js";
-import { namesOf, type Scope, type Source } from "./source.js";
+} from "./expressions.ts";
+import { matchClause } from "./match.ts";
+import { chain, declare, startMatch } from "./patterns.ts";
+import { paging, projection } from "./projections.ts";
+import { namesOf, type Scope, type Source } from "./source.ts";
 
 export const matchOf = (where: Expression | undefined, ...chains: Chain[]): Match => ({
   kind: "match",

@@ -1,9 +1,9 @@
 /** Generates the elements of patterns, and declares their variables. */
 
-import type { Bounds, Chain, Element, Labels, Link, RelationshipPattern } from "../query.js";
-import { KEYS, LABELS, TYPES } from "./data.js";
-import { constant, labelExpression, predicate, propertyPredicate, value } from "./expressions.js";
-import { namesOf, type Scope, type Source, type Type } from "./source.js";
+import type { Bounds, Chain, Element, Labels, Link, RelationshipPattern } from "../query.ts";
+import { KEYS, LABELS, TYPES } from "./data.ts";
+import { constant, labelExpression, predicate, propertyPredicate, value } from "./expressions.ts";
+import { namesOf, type Scope, type Source, type Type } from "./source.ts";
 
 const DIRECTIONS = ["out", "out", "in", "both"] as const;
 const PREFIXES: Partial<Record<Type, string>> = { node: "n", relationship: "r", path: "p" };

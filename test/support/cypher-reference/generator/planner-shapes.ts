@@ -1,7 +1,7 @@
 /** Generates the query shapes for which the planner has special access paths and joins. */
 
-import type { Chain, Clause, Comparison, Element, Expression, SingleQuery } from "../query.js";
-import { KEYS, LABELS, TYPES } from "./data.js";
+import type { Chain, Clause, Comparison, Element, Expression, SingleQuery } from "../query.ts";
+import { KEYS, LABELS, TYPES } from "./data.ts";
 import {
   binary,
   constant,
@@ -12,10 +12,10 @@ import {
   quotient,
   valueList,
   variable,
-} from "./expressions.js";
-import { matchOf } from "./optimizer-shapes.js";
-import { plainItem, projection } from "./projections.js";
-import { namesOf, type Scope, type Source, type Type } from "./source.js";
+} from "./expressions.ts";
+import { matchOf } from "./optimizer-shapes.ts";
+import { plainItem, projection } from "./projections.ts";
+import { namesOf, type Scope, type Source, type Type } from "./source.ts";
 
 const and = (left: Expression, right: Expression) => binary(left, "AND", right);
 const or = (left: Expression, right: Expression) => binary(left, "OR", right);

@@ -1,10 +1,10 @@
 /** Generates the bodies of WITH and RETURN. */
 
-import type { Aggregate, Expression, Item, Paging, Projection } from "../query.js";
-import { KEYS } from "./data.js";
-import { call, ENTITIES, numeric, property, using, value, variable } from "./expressions.js";
-import type { Generated } from "./match.js";
-import { isDetermined, namesOf, type Scope, type Source, type Type } from "./source.js";
+import type { Aggregate, Expression, Item, Paging, Projection } from "../query.ts";
+import { KEYS } from "./data.ts";
+import { call, ENTITIES, numeric, property, using, value, variable } from "./expressions.ts";
+import type { Generated } from "./match.ts";
+import { isDetermined, namesOf, type Scope, type Source, type Type } from "./source.ts";
 
 type Typed = readonly [value: Expression | Aggregate, type: Type];
 

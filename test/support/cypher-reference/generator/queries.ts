@@ -1,9 +1,9 @@
 /** Generates read queries. */
 
-import type { Clause, Expression, Query, SingleQuery } from "../query.js";
-import { comparedHopsQuery, countQuery, cycleQuery } from "./batch-shapes.js";
-import { condition, entityLists, valueList } from "./expressions.js";
-import { type Generated, matchClause } from "./match.js";
+import type { Clause, Expression, Query, SingleQuery } from "../query.ts";
+import { comparedHopsQuery, countQuery, cycleQuery } from "./batch-shapes.ts";
+import { condition, entityLists, valueList } from "./expressions.ts";
+import { type Generated, matchClause } from "./match.ts";
 import {
   indexQuery,
   joinQuery,
@@ -12,7 +12,7 @@ import {
   pushdownQuery,
   reachabilityQuery,
   shortestTiesQuery,
-} from "./optimizer-shapes.js";
+} from "./optimizer-shapes.ts";
 import {
   compositePageQuery,
   compositeQuery,
@@ -20,9 +20,9 @@ import {
   disjunctionQuery,
   fallibleJoinQuery,
   pageQuery,
-} from "./planner-shapes.js";
-import { paging, plainItem, projection } from "./projections.js";
-import type { Scope, Source, Type } from "./source.js";
+} from "./planner-shapes.ts";
+import { paging, plainItem, projection } from "./projections.ts";
+import type { Scope, Source, Type } from "./source.ts";
 
 function unwind(source: Source, scope: Scope): Generated {
   const [list, type] = source.choose<[Expression, Type]>(

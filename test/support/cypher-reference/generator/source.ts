@@ -1,7 +1,7 @@
 /** Random choices, the feature set and the typed scope that all parts of the generator use. */
 
-import type { SeededRandom } from "../../../../pkg/simulation/index.js";
-import type { Chain, Clause } from "../query.js";
+import type { SeededRandom } from "../../../../pkg/simulation/index.ts";
+import type { Chain, Clause } from "../query.ts";
 
 /** Syntax that is generated only on request. */
 export const FEATURES = [
@@ -57,17 +57,20 @@ export interface Subqueries {
 }
 
 export class Source {
+  readonly random: SeededRandom;
+  readonly features: readonly Feature[];
+  readonly subqueries: Subqueries;
   #variables = 0;
   /** The number of subqueries around the current position. */
   nesting = 0;
   /** Whether the statement may have divisions anywhere. */
   divides = false;
 
-  constructor(
-    readonly random: SeededRandom,
-    readonly features: readonly Feature[],
-    readonly subqueries: Subqueries,
-  ) {}
+  constructor(random: SeededRandom, features: readonly Feature[], subqueries: Subqueries) {
+    this.random = random;
+    this.features = features;
+    this.subqueries = subqueries;
+  }
 
   has(feature: Feature): boolean {
     return this.features.includes(feature);

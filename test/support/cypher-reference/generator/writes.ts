@@ -1,12 +1,12 @@
 /** Generates writes whose effect does not depend on the order of rows. */
 
-import type { Graph } from "../graph.js";
-import type { Chain, Clause, Element, Labels, Query, Write } from "../query.js";
-import { DATA_KEYS, generateLabels, generateProperties, LABELS, TYPES, valueFor } from "./data.js";
-import { binary, ENTITIES, literal, property, using } from "./expressions.js";
-import type { Generated } from "./match.js";
-import { queryOf, readingClauses, singleQuery } from "./queries.js";
-import type { Scope, Source } from "./source.js";
+import type { Graph } from "../graph.ts";
+import type { Chain, Clause, Element, Labels, Query, Write } from "../query.ts";
+import { DATA_KEYS, generateLabels, generateProperties, LABELS, TYPES, valueFor } from "./data.ts";
+import { binary, ENTITIES, literal, property, using } from "./expressions.ts";
+import type { Generated } from "./match.ts";
+import { queryOf, readingClauses, singleQuery } from "./queries.ts";
+import type { Scope, Source } from "./source.ts";
 
 type Entity = Graph["nodes" | "relationships"][number];
 

@@ -1,13 +1,13 @@
 /** Evaluates a query one clause at a time. Each clause consumes all rows before the next starts. */
 
-import type { Graph, Value } from "../graph.js";
-import type { Clause, Parameters, Query } from "../query.js";
-import { Context, lookUp, type Row, Undecided } from "./context.js";
-import { evaluate, passes } from "./expressions.js";
-import { match } from "./match.js";
-import { page, sortedTies } from "./projection.js";
-import { distinctBy } from "./values.js";
-import { write } from "./writes.js";
+import type { Graph, Value } from "../graph.ts";
+import type { Clause, Parameters, Query } from "../query.ts";
+import { Context, lookUp, type Row, Undecided } from "./context.ts";
+import { evaluate, passes } from "./expressions.ts";
+import { match } from "./match.ts";
+import { page, sortedTies } from "./projection.ts";
+import { distinctBy } from "./values.ts";
+import { write } from "./writes.ts";
 
 /** Grouping takes quadratic time. */
 const ROWS_MAX = 400;

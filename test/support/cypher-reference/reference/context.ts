@@ -1,5 +1,5 @@
-import type { Graph, Value } from "../graph.js";
-import type { Clause, Parameters } from "../query.js";
+import type { Graph, Value } from "../graph.ts";
+import type { Clause, Parameters } from "../query.ts";
 
 export type Row = Readonly<Record<string, Value>>;
 
@@ -10,17 +10,26 @@ const STEPS_MAX = 30_000;
 
 /** The input of one evaluation, and its budget. */
 export class Context {
+  readonly graph: Graph;
+  readonly parameters: Parameters;
+  /** Evaluates a subquery. Passed in because clauses and expressions are mutually recursive. */
+  readonly runClauses: (clauses: readonly Clause[], input: Row[], context: Context) => Row[];
+  /** Stands for the result of a division by zero. */
+  readonly substitute: bigint | null;
   hasDividedByZero = false;
   #steps = 0;
 
   constructor(
-    readonly graph: Graph,
-    readonly parameters: Parameters,
-    /** Evaluates a subquery. Passed in because clauses and expressions are mutually recursive. */
-    readonly runClauses: (clauses: readonly Clause[], input: Row[], context: Context) => Row[],
-    /** Stands for the result of a division by zero. */
-    readonly substitute: bigint | null,
-  ) {}
+    graph: Graph,
+    parameters: Parameters,
+    runClauses: (clauses: readonly Clause[], input: Row[], context: Context) => Row[],
+    substitute: bigint | null,
+  ) {
+    this.graph = graph;
+    this.parameters = parameters;
+    this.runClauses = runClauses;
+    this.substitute = substitute;
+  }
 
   step(): void {
     this.#steps += 1;

@@ -1,6 +1,6 @@
 /** Evaluates expressions. No operator short-circuits, so every division that may fail is noticed. */
 
-import type { Node, Path, Relationship, Value } from "../graph.js";
+import type { Node, Path, Relationship, Value } from "../graph.ts";
 import type {
   BinaryOperator,
   Case,
@@ -9,9 +9,9 @@ import type {
   Labels,
   Match,
   Quantifier,
-} from "../query.js";
-import { type Context, lookUp, type Row } from "./context.js";
-import { add, and, compare, equals, not, or, type Truth } from "./values.js";
+} from "../query.ts";
+import { type Context, lookUp, type Row } from "./context.ts";
+import { add, and, compare, equals, not, or, type Truth } from "./values.ts";
 
 export function hasLabels(entity: Node | Relationship, labels: Labels): boolean {
   const names = entity.kind === "node" ? entity.labels : [entity.type];

@@ -1,6 +1,6 @@
 /** Matches patterns from left to right, by trying every node and every relationship. */
 
-import type { Node, Path, Relationship } from "../graph.js";
+import type { Node, Path, Relationship } from "../graph.ts";
 import {
   type Bounds,
   type Chain,
@@ -12,10 +12,10 @@ import {
   type RelationshipPattern,
   type Selector,
   variablesOf,
-} from "../query.js";
-import { type Context, lookUp, type Row } from "./context.js";
-import { evaluate, hasLabels, passes } from "./expressions.js";
-import { equals, groupBy } from "./values.js";
+} from "../query.ts";
+import { type Context, lookUp, type Row } from "./context.ts";
+import { evaluate, hasLabels, passes } from "./expressions.ts";
+import { equals, groupBy } from "./values.ts";
 
 /** A partial match. */
 interface State {

@@ -1,10 +1,10 @@
 /** WITH and RETURN: projection, aggregation, DISTINCT, ORDER BY, SKIP and LIMIT. */
 
-import type { Value } from "../graph.js";
-import type { Aggregate, Paging, Projection } from "../query.js";
-import { type Context, type Row, Undecided } from "./context.js";
-import { evaluate } from "./expressions.js";
-import { add, distinctBy, groupBy, order } from "./values.js";
+import type { Value } from "../graph.ts";
+import type { Aggregate, Paging, Projection } from "../query.ts";
+import { type Context, type Row, Undecided } from "./context.ts";
+import { evaluate } from "./expressions.ts";
+import { add, distinctBy, groupBy, order } from "./values.ts";
 
 interface Projected {
   readonly row: Row;

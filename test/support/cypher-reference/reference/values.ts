@@ -1,6 +1,6 @@
 /** Equality, comparability, equivalence and orderability, as openCypher defines them. */
 
-import { isList, isNumber, type Path, type Value } from "../graph.js";
+import { isList, isNumber, type Path, type Value } from "../graph.ts";
 
 /** Null stands for unknown. */
 export type Truth = boolean | null;

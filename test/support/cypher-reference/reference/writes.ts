@@ -1,9 +1,9 @@
 /** Applies write clauses to the model. */
 
-import type { Literal, Node, Properties, Relationship } from "../graph.js";
-import type { Chain, Element, Labels, Write } from "../query.js";
-import { type Context, lookUp, type Row } from "./context.js";
-import { evaluate } from "./expressions.js";
+import type { Literal, Node, Properties, Relationship } from "../graph.ts";
+import type { Chain, Element, Labels, Write } from "../query.ts";
+import { type Context, lookUp, type Row } from "./context.ts";
+import { evaluate } from "./expressions.ts";
 
 function namesOf(labels: Labels | undefined): string[] {
   if (labels === undefined) return [];

@@ -1,5 +1,5 @@
 import pg from "pg";
-import type { Generated } from "./statements.js";
+import type { Generated } from "./statements.ts";
 
 type Row = readonly (string | null)[];
 

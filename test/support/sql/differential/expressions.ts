@@ -1,6 +1,6 @@
-import type { SeededRandom } from "../../../../pkg/simulation/index.js";
-import { GRAMMAR, GROUPS, WORDS } from "./grammar.js";
-import { columnOf, quoted, TYPES, type Type, VALUES } from "./values.js";
+import type { SeededRandom } from "../../../../pkg/simulation/index.ts";
+import { GRAMMAR, GROUPS, WORDS } from "./grammar.ts";
+import { columnOf, quoted, TYPES, type Type, VALUES } from "./values.ts";
 
 export interface Context {
   readonly depth: number;
@@ -14,7 +14,11 @@ export interface Context {
 const BARE: Partial<Record<Type, RegExp>> = { int4: /^-?\d+$/, numeric: /^-?\d+[.e]-?\d+$/ };
 
 export class ExpressionGenerator {
-  constructor(protected readonly random: SeededRandom) {}
+  protected readonly random: SeededRandom;
+
+  constructor(random: SeededRandom) {
+    this.random = random;
+  }
 
   expression(type: Type, context: Context): string {
     const { depth, mayFail } = context;

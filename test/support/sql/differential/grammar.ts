@@ -8,7 +8,7 @@
  *   generated from infallible rules.
  * - `{a|b}` is one of the words, and `{$name}` a word from `WORDS`.
  */
-import { TYPES, type Type } from "./values.js";
+import { TYPES, type Type } from "./values.ts";
 
 const ELEMENTS = ["int4", "text", "numeric", "date", "bool"] as const;
 

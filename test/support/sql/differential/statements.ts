@@ -1,5 +1,5 @@
-import { type Context, ExpressionGenerator } from "./expressions.js";
-import { GROUPS } from "./grammar.js";
+import { type Context, ExpressionGenerator } from "./expressions.ts";
+import { GROUPS } from "./grammar.ts";
 import {
   columnOf,
   EXTREME_ROWS,
@@ -7,7 +7,7 @@ import {
   ORDINARY_TABLES,
   TYPES,
   type Type,
-} from "./values.js";
+} from "./values.ts";
 
 export interface Generated {
   readonly text: string;

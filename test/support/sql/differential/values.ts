@@ -1,4 +1,4 @@
-import type { SeededRandom } from "../../../../pkg/simulation/index.js";
+import type { SeededRandom } from "../../../../pkg/simulation/index.ts";
 
 interface Pool {
   /** Values for which no infallible rule of the grammar can fail. */

@@ -1,5 +1,5 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { ExecutionState, Row } from "../state.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { ExecutionState, Row } from "../state.ts";
 
 const ROWS_MIN = 16;
 const ROWS_MAX = 512;

@@ -1,15 +1,15 @@
 import { describe, expect, it } from "vitest";
-import { renderPlan } from "../../../../../test/support/cypher/plan-text.js";
-import { Session } from "../../../../../test/support/cypher/session.js";
+import { renderPlan } from "../../../../../test/support/cypher/plan-text.ts";
+import { Session } from "../../../../../test/support/cypher/session.ts";
 import {
   CACHES,
   type CacheSettings,
   TestGraph,
-} from "../../../../../test/support/cypher/test-graph.js";
-import { measure, sampleGraph, withoutRules } from "../../../../../test/support/cypher/work.js";
-import { byteBudget } from "../../../../base/index.js";
-import { CypherEngine, type RuleName, WriteSet } from "../../index.js";
-import { contains } from "../../planner/traversal.js";
+} from "../../../../../test/support/cypher/test-graph.ts";
+import { measure, sampleGraph, withoutRules } from "../../../../../test/support/cypher/work.ts";
+import { byteBudget } from "../../../../base/index.ts";
+import { CypherEngine, type RuleName, WriteSet } from "../../index.ts";
+import { contains } from "../../planner/traversal.ts";
 
 /** Mixed types and labels, self-loops, parallel relationships, and a hub that needs several reads. */
 const DATA = [

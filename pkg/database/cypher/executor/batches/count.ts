@@ -1,15 +1,15 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { degrees, Neighbors } from "../../graph/neighbors.js";
-import type { Relationship, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { Reservation } from "../memory.js";
-import { Numbering } from "../numbering.js";
-import { adjacencyOf, endsOf } from "../operators/expand.js";
-import { KEY_BYTES } from "../operators/key-scan.js";
-import type { ExecutionState } from "../state.js";
-import { Batch, type Batches, type Stage, type Vector } from "./batch.js";
-import { compileBatchExpand, keyAt } from "./expand.js";
-import { compileBatchFilter } from "./filter.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { degrees, Neighbors } from "../../graph/neighbors.ts";
+import type { Relationship, StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { Reservation } from "../memory.ts";
+import { Numbering } from "../numbering.ts";
+import { adjacencyOf, endsOf } from "../operators/expand.ts";
+import { KEY_BYTES } from "../operators/key-scan.ts";
+import type { ExecutionState } from "../state.ts";
+import { Batch, type Batches, type Stage, type Vector } from "./batch.ts";
+import { compileBatchExpand, keyAt } from "./expand.ts";
+import { compileBatchFilter } from "./filter.ts";
 
 type Step = StepOf<"expand-count">;
 

@@ -1,18 +1,18 @@
 /** The stages that yield any number of rows for each input row. */
 
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import { SharedNeighbors } from "../../graph/shared-neighbors.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { adjacencyOf, endsOf } from "../operators/expand.js";
-import { seeksOfRange } from "../operators/index-range.js";
-import { compileSeekValues, type Pages, type SeekValue } from "../operators/key-scan.js";
-import { scanLabels } from "../operators/node-scan.js";
-import { scanRelationshipKeys } from "../operators/relationship-scan.js";
-import { type IndexLookup, lookUpOrScan, rangeOf } from "../operators/wide-range.js";
-import type { ExecutionState } from "../state.js";
-import { Batch, BatchSize, copyAt, type Stage, type Vector } from "./batch.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import { SharedNeighbors } from "../../graph/shared-neighbors.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { adjacencyOf, endsOf } from "../operators/expand.ts";
+import { seeksOfRange } from "../operators/index-range.ts";
+import { compileSeekValues, type Pages, type SeekValue } from "../operators/key-scan.ts";
+import { scanLabels } from "../operators/node-scan.ts";
+import { scanRelationshipKeys } from "../operators/relationship-scan.ts";
+import { type IndexLookup, lookUpOrScan, rangeOf } from "../operators/wide-range.ts";
+import type { ExecutionState } from "../state.ts";
+import { Batch, BatchSize, copyAt, type Stage, type Vector } from "./batch.ts";
 
 /** Finds the rows for one input row at a time. */
 interface Producer {
@@ -149,14 +149,16 @@ export function compileBatchLookup(
 }
 
 class Scanner implements Producer {
+  readonly scan: (input: Batch, at: number) => Pages;
+  readonly run: ExecutionState;
   #pages: Pages | undefined;
   #keys: readonly Key[] = [];
   #at = 0;
 
-  constructor(
-    readonly scan: (input: Batch, at: number) => Pages,
-    readonly run: ExecutionState,
-  ) {}
+  constructor(scan: (input: Batch, at: number) => Pages, run: ExecutionState) {
+    this.scan = scan;
+    this.run = run;
+  }
 
   start(input: Batch, at: number): boolean {
     this.#pages = this.scan(input, at);
@@ -193,15 +195,18 @@ export function compileBatchEndpoints(
 }
 
 class Ends implements Producer {
+  readonly edge: number;
+  readonly isUndirected: boolean;
+  readonly run: ExecutionState;
   #source: Key = 0;
   #target: Key = 0;
   #remaining = 0;
 
-  constructor(
-    readonly edge: number,
-    readonly isUndirected: boolean,
-    readonly run: ExecutionState,
-  ) {}
+  constructor(edge: number, isUndirected: boolean, run: ExecutionState) {
+    this.edge = edge;
+    this.isUndirected = isUndirected;
+    this.run = run;
+  }
 
   start(input: Batch, at: number): boolean {
     const key = keyAt(input, this.edge, at, this.run) as Key;
@@ -237,12 +242,17 @@ export function compileBatchExpand(step: Expand, carried: readonly number[]): St
 }
 
 class Expander implements Producer {
-  constructor(
-    readonly neighbors: Neighbors,
-    readonly near: number,
-    readonly far: number | undefined,
-    readonly run: ExecutionState,
-  ) {}
+  readonly neighbors: Neighbors;
+  readonly near: number;
+  readonly far: number | undefined;
+  readonly run: ExecutionState;
+
+  constructor(neighbors: Neighbors, near: number, far: number | undefined, run: ExecutionState) {
+    this.neighbors = neighbors;
+    this.near = near;
+    this.far = far;
+    this.run = run;
+  }
 
   start(input: Batch, at: number): boolean {
     const node = keyAt(input, this.near, at, this.run);
@@ -282,12 +292,17 @@ export function compileIntersect(
 }
 
 class Intersector implements Producer {
-  constructor(
-    readonly neighbors: SharedNeighbors,
-    readonly one: number,
-    readonly other: number,
-    readonly run: ExecutionState,
-  ) {}
+  readonly neighbors: SharedNeighbors;
+  readonly one: number;
+  readonly other: number;
+  readonly run: ExecutionState;
+
+  constructor(neighbors: SharedNeighbors, one: number, other: number, run: ExecutionState) {
+    this.neighbors = neighbors;
+    this.one = one;
+    this.other = other;
+    this.run = run;
+  }
 
   start(input: Batch, at: number): boolean {
     const one = keyAt(input, this.one, at, this.run);

@@ -1,10 +1,10 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { Expr, Pipeline, Step } from "../../planner/plan.js";
-import type { Test } from "../compiler.js";
-import { unlessFailing } from "../expressions/deferred-errors.js";
-import type { ExecutionState } from "../state.js";
-import type { Batch, Batches, Stage, Vector } from "./batch.js";
-import { compileKernel, type Kernel, type Scope } from "./kernels.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { Expr, Pipeline, Step } from "../../planner/plan.ts";
+import type { Test } from "../compiler.ts";
+import { unlessFailing } from "../expressions/deferred-errors.ts";
+import type { ExecutionState } from "../state.ts";
+import type { Batch, Batches, Stage, Vector } from "./batch.ts";
+import { compileKernel, type Kernel, type Scope } from "./kernels.ts";
 
 /** Each predicate sees only the rows that passed the one before. */
 export function compileBatchFilter(predicates: readonly Expr[], scope: Scope): Stage {

@@ -1,21 +1,21 @@
 /** Evaluates common expressions for all rows of a batch in one loop per operator. */
 
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Value } from "../../../../storage/values/index.js";
-import { located } from "../../failures.js";
-import { isInfallibleTest } from "../../optimizer/infallible.js";
-import type { BinaryOperator } from "../../parser/ast.js";
-import type { Expr, ExprOf } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import { contains, slotsIn } from "../../planner/traversal.js";
-import { BOOLEAN } from "../../types.js";
-import type { Compiler } from "../compiler.js";
-import { unlessFailing } from "../expressions/deferred-errors.js";
-import { labelTest } from "../expressions/entities.js";
-import { ARITHMETIC, type Combine, TESTS } from "../expressions/operators.js";
-import { isLarge } from "../memory.js";
-import type { ExecutionState } from "../state.js";
-import { type Batch, newVector, type Vector } from "./batch.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Value } from "../../../../storage/values/index.ts";
+import { located } from "../../failures.ts";
+import { isInfallibleTest } from "../../optimizer/infallible.ts";
+import type { BinaryOperator } from "../../parser/ast.ts";
+import type { Expr, ExprOf } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import { contains, slotsIn } from "../../planner/traversal.ts";
+import { BOOLEAN } from "../../types.ts";
+import type { Compiler } from "../compiler.ts";
+import { unlessFailing } from "../expressions/deferred-errors.ts";
+import { labelTest } from "../expressions/entities.ts";
+import { ARITHMETIC, type Combine, TESTS } from "../expressions/operators.ts";
+import { isLarge } from "../memory.ts";
+import type { ExecutionState } from "../state.ts";
+import { type Batch, newVector, type Vector } from "./batch.ts";
 
 /**
  * The result is valid until the next call. It is undefined if this batch must be evaluated row by

@@ -1,9 +1,9 @@
 /** The conversions between rows and batches. */
 
-import { estimateBytes, type Value } from "../../../../storage/values/index.js";
-import { type Cursor, END, PAUSE, ROW, type Signal } from "../cursor.js";
-import type { ExecutionState, Row } from "../state.js";
-import { Batch, type Batches, BatchSize, type Vector } from "./batch.js";
+import { estimateBytes, type Value } from "../../../../storage/values/index.ts";
+import { type Cursor, END, PAUSE, ROW, type Signal } from "../cursor.ts";
+import type { ExecutionState, Row } from "../state.ts";
+import { Batch, type Batches, BatchSize, type Vector } from "./batch.ts";
 
 /** The memory of a batch is not accounted for, so a batch ends once its values have this size. */
 const BATCH_BYTES_MAX = 64 * 1024;

@@ -1,10 +1,10 @@
-import type { Pipeline, Step, StepOf, Variable } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Cursor, generated, type Operator } from "../cursor.js";
-import { compileBatchAggregation } from "../operators/aggregation.js";
-import type { ExecutionState } from "../state.js";
-import type { Batches, Stage } from "./batch.js";
-import { compileExpandCount } from "./count.js";
+import type { Pipeline, Step, StepOf, Variable } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Cursor, generated, type Operator } from "../cursor.ts";
+import { compileBatchAggregation } from "../operators/aggregation.ts";
+import type { ExecutionState } from "../state.ts";
+import type { Batches, Stage } from "./batch.ts";
+import { compileExpandCount } from "./count.ts";
 import {
   compileBatchEndpoints,
   compileBatchExpand,
@@ -12,10 +12,10 @@ import {
   compileBatchScan,
   compileIntersect,
   compileTypeScan,
-} from "./expand.js";
-import { compileBatchFilter, compileRuntimeFilter } from "./filter.js";
-import { compileKernel } from "./kernels.js";
-import { toBatches, toRows } from "./rows.js";
+} from "./expand.ts";
+import { compileBatchFilter, compileRuntimeFilter } from "./filter.ts";
+import { compileKernel } from "./kernels.ts";
+import { toBatches, toRows } from "./rows.ts";
 
 /** A step that runs on batches, with the live variables of its input and its output. */
 export interface BatchedStep {

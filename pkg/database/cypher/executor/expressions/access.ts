@@ -4,11 +4,11 @@ import {
   isMap,
   NodeValue,
   type Value,
-} from "../../../../storage/values/index.js";
-import { runtimeError } from "../../errors.js";
-import { wrongType } from "../../failures.js";
-import { componentOf } from "../../functions/components.js";
-import type { ExecutionState } from "../state.js";
+} from "../../../../storage/values/index.ts";
+import { runtimeError } from "../../errors.ts";
+import { wrongType } from "../../failures.ts";
+import { componentOf } from "../../functions/components.ts";
+import type { ExecutionState } from "../state.ts";
 
 /** `value.key` for everything that has keys: entities, maps, dates, durations, points. */
 export function propertyOf(value: Value, key: string, run: ExecutionState): Value {

@@ -1,14 +1,14 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { integerIfWhole, kindOf, numericId, type Value } from "../../../../storage/values/index.js";
-import { parameterAt } from "../../binder/calls.js";
-import { runtimeError } from "../../errors.js";
-import { located } from "../../failures.js";
-import type { FunctionDefinition } from "../../functions/definition.js";
-import type { GraphView } from "../../graph/graph-view.js";
-import type { Expr, ExprOf } from "../../planner/plan.js";
-import { canBe, describeKinds, type StaticType } from "../../types.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { compileKey } from "./entities.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { integerIfWhole, kindOf, numericId, type Value } from "../../../../storage/values/index.ts";
+import { parameterAt } from "../../binder/calls.ts";
+import { runtimeError } from "../../errors.ts";
+import { located } from "../../failures.ts";
+import type { FunctionDefinition } from "../../functions/definition.ts";
+import type { GraphView } from "../../graph/graph-view.ts";
+import type { Expr, ExprOf } from "../../planner/plan.ts";
+import { canBe, describeKinds, type StaticType } from "../../types.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { compileKey } from "./entities.ts";
 
 export function compileCall(call: ExprOf<"call">, c: Compiler): Evaluate {
   const definition = c.functions.find(call.name) as FunctionDefinition;

@@ -1,12 +1,12 @@
-import { EdgeValue, isMap, NodeValue, type Value } from "../../../../storage/values/index.js";
-import { wrongType } from "../../failures.js";
-import type { ExprOf, MapEntry } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { ListBuilder } from "../memory.js";
-import type { ExecutionState, Row } from "../state.js";
-import { elementOf, sliceOf } from "./access.js";
-import { asInteger } from "./calls.js";
-import { compileKey } from "./entities.js";
+import { EdgeValue, isMap, NodeValue, type Value } from "../../../../storage/values/index.ts";
+import { wrongType } from "../../failures.ts";
+import type { ExprOf, MapEntry } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { ListBuilder } from "../memory.ts";
+import type { ExecutionState, Row } from "../state.ts";
+import { elementOf, sliceOf } from "./access.ts";
+import { asInteger } from "./calls.ts";
+import { compileKey } from "./entities.ts";
 
 export function compileCollection(
   expression: ExprOf<"index" | "slice" | "list" | "map" | "map-projection">,

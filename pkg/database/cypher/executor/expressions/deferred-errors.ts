@@ -1,6 +1,6 @@
-import { CypherError } from "../../errors.js";
-import type { ExprOf } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
+import { CypherError } from "../../errors.ts";
+import type { ExprOf } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
 
 /**
  * Computes a value ahead of the predicate that needs it. That predicate raises the error again, but

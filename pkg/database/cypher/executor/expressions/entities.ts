@@ -1,4 +1,4 @@
-import type { EntityKind, Key } from "../../../../storage/keyed-graph.js";
+import type { EntityKind, Key } from "../../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   equals,
@@ -7,16 +7,16 @@ import {
   NodeValue,
   PathValue,
   type Value,
-} from "../../../../storage/values/index.js";
-import { runtimeError } from "../../errors.js";
-import { wrongType } from "../../failures.js";
-import { degrees } from "../../graph/neighbors.js";
-import type { Expr, ExprOf, LabelList, Labels, Variable } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import { contains } from "../../planner/traversal.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import type { ExecutionState, Row } from "../state.js";
-import { propertyOf } from "./access.js";
+} from "../../../../storage/values/index.ts";
+import { runtimeError } from "../../errors.ts";
+import { wrongType } from "../../failures.ts";
+import { degrees } from "../../graph/neighbors.ts";
+import type { Expr, ExprOf, LabelList, Labels, Variable } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import { contains } from "../../planner/traversal.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import type { ExecutionState, Row } from "../state.ts";
+import { propertyOf } from "./access.ts";
 
 /** A variable as a value. Keys become handles, whose properties are read only when they are used. */
 export function compileVariable({ slot, holds }: Variable): Evaluate {

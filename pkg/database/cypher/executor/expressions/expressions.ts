@@ -1,12 +1,12 @@
-import { missingParameter } from "../../failures.js";
-import type { Expr, ExprOf, Variable } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { drainNow } from "../cursor.js";
-import { ListBuilder } from "../memory.js";
-import type { ExecutionState } from "../state.js";
-import { compileCall } from "./calls.js";
-import { compileCollection } from "./collections.js";
-import { compileLenient, compileRecheck } from "./deferred-errors.js";
+import { missingParameter } from "../../failures.ts";
+import type { Expr, ExprOf, Variable } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { drainNow } from "../cursor.ts";
+import { ListBuilder } from "../memory.ts";
+import type { ExecutionState } from "../state.ts";
+import { compileCall } from "./calls.ts";
+import { compileCollection } from "./collections.ts";
+import { compileLenient, compileRecheck } from "./deferred-errors.ts";
 import {
   compileDegree,
   compileDisjoint,
@@ -15,10 +15,10 @@ import {
   compilePath,
   compileProperty,
   compileVariable,
-} from "./entities.js";
-import { compileComprehension, compileQuantifier, compileReduce } from "./loops.js";
-import { compileBinary, compileChain, compileNegate, compileNot } from "./operators.js";
-import { isOfType } from "./type-test.js";
+} from "./entities.ts";
+import { compileComprehension, compileQuantifier, compileReduce } from "./loops.ts";
+import { compileBinary, compileChain, compileNegate, compileNot } from "./operators.ts";
+import { isOfType } from "./type-test.ts";
 
 export function compileExpression(expression: Expr, c: Compiler): Evaluate {
   switch (expression.kind) {

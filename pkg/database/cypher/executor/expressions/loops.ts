@@ -1,8 +1,8 @@
-import { isList, type Value } from "../../../../storage/values/index.js";
-import { truth, wrongType } from "../../failures.js";
-import type { ExprOf } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { ListBuilder } from "../memory.js";
+import { isList, type Value } from "../../../../storage/values/index.ts";
+import { truth, wrongType } from "../../failures.ts";
+import type { ExprOf } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { ListBuilder } from "../memory.ts";
 
 /** The items of a list; undefined for null. */
 function itemsOf(value: Value, at: number): readonly Value[] | undefined {

@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { having, rows } from "../../../../../test/support/cypher/results.js";
-import { seededRandom } from "../../../../simulation/index.js";
+import { having, rows } from "../../../../../test/support/cypher/results.ts";
+import { seededRandom } from "../../../../simulation/index.ts";
 
 const VALUES =
   `null; 0; -0.0; 1; 1.0; 1.5; 0.0 / 0.0; 9007199254740993; 9007199254740992; 9007199254740992.0;

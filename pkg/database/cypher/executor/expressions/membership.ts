@@ -1,4 +1,4 @@
-import type { EntityKind } from "../../../../storage/keyed-graph.js";
+import type { EntityKind } from "../../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   equals,
@@ -8,14 +8,14 @@ import {
   kindOf,
   NodeValue,
   type Value,
-} from "../../../../storage/values/index.js";
-import { wrongType } from "../../failures.js";
-import type { Expr, ExprOf } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import { contains, slotsIn } from "../../planner/traversal.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { OptionalMemory } from "../optional-memory.js";
-import type { ExecutionState } from "../state.js";
+} from "../../../../storage/values/index.ts";
+import { wrongType } from "../../failures.ts";
+import type { Expr, ExprOf } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import { contains, slotsIn } from "../../planner/traversal.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { OptionalMemory } from "../optional-memory.ts";
+import type { ExecutionState } from "../state.ts";
 
 /** A list of at most this length is always searched. */
 const SHORT_LIST = 8;

@@ -10,14 +10,14 @@ import {
   power,
   subtract,
   type Value,
-} from "../../../../storage/values/index.js";
-import { located, truth, wrongType } from "../../failures.js";
-import type { BinaryOperator } from "../../parser/ast.js";
-import type { ExprOf } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { compileIn } from "./membership.js";
-import { type Matches, toMatches } from "./regular-expression.js";
+} from "../../../../storage/values/index.ts";
+import { located, truth, wrongType } from "../../failures.ts";
+import type { BinaryOperator } from "../../parser/ast.ts";
+import type { ExprOf } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { compileIn } from "./membership.ts";
+import { type Matches, toMatches } from "./regular-expression.ts";
 
 export type Combine = (left: Value, right: Value) => Value;
 

@@ -1,6 +1,6 @@
 import * as fc from "fast-check";
 import { describe, expect, it } from "vitest";
-import { toMatches } from "./regular-expression.js";
+import { toMatches } from "./regular-expression.ts";
 
 const refusal = (pattern: string, text: string): string => {
   try {

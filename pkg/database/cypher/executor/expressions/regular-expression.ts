@@ -1,12 +1,12 @@
 import vm from "node:vm";
-import { runtimeError } from "../../errors.js";
-import { CYPHER_LIMITS } from "../../limits.js";
-import { backtrackingDegree } from "../../regex/analysis.js";
-import { interpret } from "../../regex/interpreter.js";
-import { parsePattern, parseWithGroups } from "../../regex/parser.js";
-import { type Match, matchFinder } from "../../regex/search.js";
-import { type ParsedPattern, PatternError, type RegexNode } from "../../regex/syntax.js";
-import { translate } from "../../regex/translate.js";
+import { runtimeError } from "../../errors.ts";
+import { CYPHER_LIMITS } from "../../limits.ts";
+import { backtrackingDegree } from "../../regex/analysis.ts";
+import { interpret } from "../../regex/interpreter.ts";
+import { parsePattern, parseWithGroups } from "../../regex/parser.ts";
+import { type Match, matchFinder } from "../../regex/search.ts";
+import { type ParsedPattern, PatternError, type RegexNode } from "../../regex/syntax.ts";
+import { translate } from "../../regex/translate.ts";
 
 /** Whether the whole string matches. */
 export type Matches = (text: string) => boolean;

@@ -1,6 +1,6 @@
-import { isList, kindOf, type Value, type ValueKind } from "../../../../storage/values/index.js";
-import { syntaxError } from "../../errors.js";
-import type { TypeName } from "../../parser/ast.js";
+import { isList, kindOf, type Value, type ValueKind } from "../../../../storage/values/index.ts";
+import { syntaxError } from "../../errors.ts";
+import type { TypeName } from "../../parser/ast.ts";
 
 const KINDS: Readonly<Record<string, readonly ValueKind[]>> = {
   BOOLEAN: ["boolean"],

@@ -4,20 +4,20 @@
  * ordinary evaluation.
  */
 
-import type { EntityKind, Key, KeyedGraph, VectorColumn } from "../../../../storage/keyed-graph.js";
+import type { EntityKind, Key, KeyedGraph, VectorColumn } from "../../../../storage/keyed-graph.ts";
 import {
   float,
   type Similarity,
   toVector,
   type Value,
   VectorQuery,
-} from "../../../../storage/values/index.js";
-import { SIMILARITIES } from "../../functions/vectors.js";
-import type { Expr, ExprOf, Pipeline } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import { contains, isVolatile } from "../../planner/traversal.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import type { ExecutionState, Row } from "../state.js";
+} from "../../../../storage/values/index.ts";
+import { SIMILARITIES } from "../../functions/vectors.ts";
+import type { Expr, ExprOf, Pipeline } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import { contains, isVolatile } from "../../planner/traversal.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import type { ExecutionState, Row } from "../state.ts";
 
 interface StoredVector {
   readonly entity: EntityKind;

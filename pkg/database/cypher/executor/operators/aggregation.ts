@@ -1,16 +1,16 @@
-import { groupingKey, type Value } from "../../../../storage/values/index.js";
-import { located, wrongType } from "../../failures.js";
-import { type Aggregate, createAggregate } from "../../functions/aggregates.js";
-import type { AggregateCall, Assignment, StepOf } from "../../planner/plan.js";
-import { canBe, describeKinds, typeOfValue } from "../../types.js";
-import type { Batch, Batches, Vector } from "../batches/batch.js";
-import { compileKernel, compileStoredKernel, type Scope } from "../batches/kernels.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { drain, generated, type Operator, PAUSE, ROW, type Signals } from "../cursor.js";
-import { GroupTable } from "../group-table.js";
-import { Reservation } from "../memory.js";
-import type { ExecutionState } from "../state.js";
-import { KEY_BYTES } from "./key-scan.js";
+import { groupingKey, type Value } from "../../../../storage/values/index.ts";
+import { located, wrongType } from "../../failures.ts";
+import { type Aggregate, createAggregate } from "../../functions/aggregates.ts";
+import type { AggregateCall, Assignment, StepOf } from "../../planner/plan.ts";
+import { canBe, describeKinds, typeOfValue } from "../../types.ts";
+import type { Batch, Batches, Vector } from "../batches/batch.ts";
+import { compileKernel, compileStoredKernel, type Scope } from "../batches/kernels.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { drain, generated, type Operator, PAUSE, ROW, type Signals } from "../cursor.ts";
+import { GroupTable } from "../group-table.ts";
+import { Reservation } from "../memory.ts";
+import type { ExecutionState } from "../state.ts";
+import { KEY_BYTES } from "./key-scan.ts";
 
 const STATE_BYTES = 64;
 /** Aggregates that keep every value. */

@@ -1,8 +1,8 @@
-import type { StepOf, Subquery, Variable } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { END, type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.js";
-import { eagerly } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
+import type { StepOf, Subquery, Variable } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { END, type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.ts";
+import { eagerly } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
 
 export function compileApply(step: StepOf<"apply">, c: Compiler, live: Live): Operator {
   const rowsOf = compileSubqueryRows(step, c);

@@ -1,5 +1,5 @@
-import type { StepOf } from "../../planner/plan.js";
-import { type Operator, perRow, ROW } from "../cursor.js";
+import type { StepOf } from "../../planner/plan.ts";
+import { type Operator, perRow, ROW } from "../cursor.ts";
 
 /** The stored count, corrected by the transaction's own writes. */
 export function compileCountStore({ entity, names, results }: StepOf<"count-store">): Operator {

@@ -1,28 +1,28 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   NodeValue,
   type Value,
   type ValueMap,
-} from "../../../../storage/values/index.js";
-import { runtimeError } from "../../errors.js";
-import { noSingleType } from "../../failures.js";
-import { CreationColumns } from "../../graph/creation-columns.js";
-import type { Creation, Creations, StepOf, Variable } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";
-import { compileLabelList } from "../expressions/entities.js";
+} from "../../../../storage/values/index.ts";
+import { runtimeError } from "../../errors.ts";
+import { noSingleType } from "../../failures.ts";
+import { CreationColumns } from "../../graph/creation-columns.ts";
+import type { Creation, Creations, StepOf, Variable } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.ts";
+import { compileLabelList } from "../expressions/entities.ts";
 import {
   describePattern,
   type EdgeContent,
   mergedId,
   type NodeContent,
   placeholderId,
-} from "../merged-ids.js";
-import { checkedProperties, withoutNulls } from "../property-values.js";
-import { eagerly, RowBuffer } from "../row-buffer.js";
-import type { ExecutionState, Row } from "../state.js";
-import { appendEntity, createEdge, createNode } from "../writes.js";
+} from "../merged-ids.ts";
+import { checkedProperties, withoutNulls } from "../property-values.ts";
+import { eagerly, RowBuffer } from "../row-buffer.ts";
+import type { ExecutionState, Row } from "../state.ts";
+import { appendEntity, createEdge, createNode } from "../writes.ts";
 
 type Create = (row: Row, run: ExecutionState) => void;
 

@@ -1,16 +1,16 @@
-import type { EntityKind, Key } from "../../../../storage/keyed-graph.js";
-import { EdgeValue, NodeValue, PathValue, type Value } from "../../../../storage/values/index.js";
-import { wrongType } from "../../failures.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { StepOf } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import type { Compiler, Live } from "../compiler.js";
-import { drain, generated, type Operator, PAUSE, type Pauses } from "../cursor.js";
-import { Reservation } from "../memory.js";
-import { RowBuffer } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
-import { ALL_RELATIONSHIPS, deleteEntity, entryOf } from "../writes.js";
-import { KEY_BYTES } from "./key-scan.js";
+import type { EntityKind, Key } from "../../../../storage/keyed-graph.ts";
+import { EdgeValue, NodeValue, PathValue, type Value } from "../../../../storage/values/index.ts";
+import { wrongType } from "../../failures.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { drain, generated, type Operator, PAUSE, type Pauses } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
+import { RowBuffer } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
+import { ALL_RELATIONSHIPS, deleteEntity, entryOf } from "../writes.ts";
+import { KEY_BYTES } from "./key-scan.ts";
 
 /** The entities that one DELETE names. All rows are evaluated before the first is deleted. */
 class Targets {

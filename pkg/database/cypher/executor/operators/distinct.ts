@@ -1,8 +1,8 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { StepOf } from "../../planner/plan.js";
-import { END, type Operator, ROW } from "../cursor.js";
-import { GroupTable } from "../group-table.js";
-import { Reservation } from "../memory.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import { END, type Operator, ROW } from "../cursor.ts";
+import { GroupTable } from "../group-table.ts";
+import { Reservation } from "../memory.ts";
 
 export function compileDistinct({ keys }: StepOf<"distinct">): Operator {
   const slots = keys.map(({ slot }) => slot);

@@ -1,14 +1,14 @@
-import type { EntityKind } from "../../../../storage/keyed-graph.js";
-import { seekMoves } from "../../planner/access-paths.js";
-import { CostModel, selectivity } from "../../planner/cost-model.js";
-import type { Step, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import type { Operator } from "../cursor.js";
-import { compileLabelList } from "../expressions/entities.js";
-import type { ExecutionState } from "../state.js";
-import { rangePages } from "./index-range.js";
-import { scanInstead, seekPages } from "./index-seek.js";
-import { compileSeekValues, distinctKeys, keyScan } from "./key-scan.js";
+import type { EntityKind } from "../../../../storage/keyed-graph.ts";
+import { seekMoves } from "../../planner/access-paths.ts";
+import { CostModel, selectivity } from "../../planner/cost-model.ts";
+import type { Step, StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import type { Operator } from "../cursor.ts";
+import { compileLabelList } from "../expressions/entities.ts";
+import type { ExecutionState } from "../state.ts";
+import { rangePages } from "./index-range.ts";
+import { scanInstead, seekPages } from "./index-seek.ts";
+import { compileSeekValues, distinctKeys, keyScan } from "./key-scan.ts";
 
 /** The lists of names whose access paths one execution remembers. */
 const CHOICES_MAX = 1_000;

@@ -1,7 +1,7 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Relationship, StepOf } from "../../planner/plan.js";
-import { type Operator, perRow, ROW, type Signals } from "../cursor.js";
-import type { Row } from "../state.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Relationship, StepOf } from "../../planner/plan.ts";
+import { type Operator, perRow, ROW, type Signals } from "../cursor.ts";
+import type { Row } from "../state.ts";
 
 /** Binds or checks the ends of a relationship that is already bound. */
 export function compileEndpoints({

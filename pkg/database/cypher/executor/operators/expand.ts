@@ -1,13 +1,13 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
 import {
   type Adjacency,
   type Connection,
   REVERSED,
   type Relationship,
   type StepOf,
-} from "../../planner/plan.js";
-import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
+} from "../../planner/plan.ts";
+import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.ts";
 
 /** The slots of the known and of the other end of a traversal. */
 export function endsOf(

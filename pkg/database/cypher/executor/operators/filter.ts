@@ -1,6 +1,6 @@
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, ROW } from "../cursor.js";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, ROW } from "../cursor.ts";
 
 export function compileFilter({ predicates }: StepOf<"filter">, c: Compiler): Operator {
   const test = c.test(predicates);

@@ -1,9 +1,9 @@
-import { isList } from "../../../../storage/values/index.js";
-import { wrongType } from "../../failures.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { drain, type Operator, ROW } from "../cursor.js";
-import { eagerly } from "../row-buffer.js";
+import { isList } from "../../../../storage/values/index.ts";
+import { wrongType } from "../../failures.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { drain, type Operator, ROW } from "../cursor.ts";
+import { eagerly } from "../row-buffer.ts";
 
 export function compileForeach(
   { list, items, body, at }: StepOf<"foreach">,

@@ -1,6 +1,6 @@
-import { groupingKey } from "../../../../storage/values/index.js";
-import type { Expr, Pipeline, StepOf, Variable } from "../../planner/plan.js";
-import type { Compiler, Evaluate, Live } from "../compiler.js";
+import { groupingKey } from "../../../../storage/values/index.ts";
+import type { Expr, Pipeline, StepOf, Variable } from "../../planner/plan.ts";
+import type { Compiler, Evaluate, Live } from "../compiler.ts";
 import {
   type Cursor,
   drain,
@@ -11,10 +11,10 @@ import {
   type Pauses,
   ROW,
   type Signals,
-} from "../cursor.js";
-import { type JoinKey, JoinTable } from "../join-table.js";
-import { RowBuffer } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
+} from "../cursor.ts";
+import { type JoinKey, JoinTable } from "../join-table.ts";
+import { RowBuffer } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
 
 const READ_AHEAD_ROWS = 1_024;
 const READ_AHEAD_BYTES = 256 * 1024;

@@ -1,11 +1,11 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { Adjacency, Lookup, StepOf } from "../../planner/plan.js";
-import { compileLookup } from "../automatic-index.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, PAUSE, type Pauses, perRow, ROW, type Signals } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
-import { adjacencyOf, endsOf } from "./expand.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { Adjacency, Lookup, StepOf } from "../../planner/plan.ts";
+import { compileLookup } from "../automatic-index.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, PAUSE, type Pauses, perRow, ROW, type Signals } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
+import { adjacencyOf, endsOf } from "./expand.ts";
 
 /** A node with fewer relationships is always expanded. */
 const HUB_DEGREE = 16;

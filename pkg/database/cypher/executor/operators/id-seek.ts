@@ -1,17 +1,17 @@
-import type { EntityKind, Key } from "../../../../storage/keyed-graph.js";
+import type { EntityKind, Key } from "../../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   Float,
   isHashedId,
   NodeValue,
   type Value,
-} from "../../../../storage/values/index.js";
-import type { StepOf } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import type { Compiler } from "../compiler.js";
-import type { Operator } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
-import { keyScan, type Pages, paged, soughtValues, withWrites } from "./key-scan.js";
+} from "../../../../storage/values/index.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import type { Compiler } from "../compiler.ts";
+import type { Operator } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
+import { keyScan, type Pages, paged, soughtValues, withWrites } from "./key-scan.ts";
 
 export function compileIdSeek({ variable, seek }: StepOf<"id-seek">, c: Compiler): Operator {
   const kind = variable.holds as EntityKind;

@@ -1,13 +1,13 @@
-import type { RangeEntry } from "../../../../storage/graph-source.js";
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Value } from "../../../../storage/values/index.js";
-import { orderOf } from "../../graph/written-entities.js";
-import type { IndexRange, Seek, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import type { Operator } from "../cursor.js";
-import { type KeyRange, keyRange } from "../key-range.js";
-import type { ExecutionState } from "../state.js";
-import { isUsable, scanInstead } from "./index-seek.js";
+import type { RangeEntry } from "../../../../storage/graph-source.ts";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Value } from "../../../../storage/values/index.ts";
+import { orderOf } from "../../graph/written-entities.ts";
+import type { IndexRange, Seek, StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import type { Operator } from "../cursor.ts";
+import { type KeyRange, keyRange } from "../key-range.ts";
+import type { ExecutionState } from "../state.ts";
+import { isUsable, scanInstead } from "./index-seek.ts";
 import {
   compileSeekValues,
   distinctKeys,
@@ -15,9 +15,9 @@ import {
   paged,
   type SeekValue,
   soughtValues,
-} from "./key-scan.js";
-import { compileCount } from "./limit.js";
-import { withWritesInOrder } from "./written-range.js";
+} from "./key-scan.ts";
+import { compileCount } from "./limit.ts";
+import { withWritesInOrder } from "./written-range.ts";
 
 type KeyPages = Generator<readonly Key[], void>;
 /** Ends one range early. */

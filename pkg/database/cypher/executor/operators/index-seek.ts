@@ -1,11 +1,11 @@
-import type { EntityKind, Key, SearchIndex } from "../../../../storage/keyed-graph.js";
-import { storedText, type Value } from "../../../../storage/values/index.js";
-import { containsEntity } from "../../graph/graph-view.js";
-import { CYPHER_LIMITS } from "../../limits.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import type { Operator } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
+import type { EntityKind, Key, SearchIndex } from "../../../../storage/keyed-graph.ts";
+import { storedText, type Value } from "../../../../storage/values/index.ts";
+import { containsEntity } from "../../graph/graph-view.ts";
+import { CYPHER_LIMITS } from "../../limits.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import type { Operator } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
 import {
   compileSeekValues,
   distinctKeys,
@@ -15,9 +15,9 @@ import {
   type SeekValue,
   soughtValues,
   withWrites,
-} from "./key-scan.js";
-import { scanNodes } from "./node-scan.js";
-import { scanRelationships } from "./relationship-scan.js";
+} from "./key-scan.ts";
+import { scanNodes } from "./node-scan.ts";
+import { scanRelationships } from "./relationship-scan.ts";
 
 export function compileIndexSeek({ variable, seeks }: StepOf<"index-seek">, c: Compiler): Operator {
   const sought = compileSeekValues(

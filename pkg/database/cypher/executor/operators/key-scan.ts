@@ -1,12 +1,12 @@
-import type { Key, KeyPage } from "../../../../storage/keyed-graph.js";
-import { groupingKey, isList, type Value } from "../../../../storage/values/index.js";
-import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
-import type { WrittenEntities } from "../../graph/written-entities.js";
-import { CYPHER_LIMITS } from "../../limits.js";
-import type { Seek, Variable } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
+import type { Key, KeyPage } from "../../../../storage/keyed-graph.ts";
+import { groupingKey, isList, type Value } from "../../../../storage/values/index.ts";
+import type { EdgeEntry, NodeEntry } from "../../graph/entries.ts";
+import type { WrittenEntities } from "../../graph/written-entities.ts";
+import { CYPHER_LIMITS } from "../../limits.ts";
+import type { Seek, Variable } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
 
 /** Keys, a page at a time. */
 export type Pages = Iterator<readonly Key[], void>;

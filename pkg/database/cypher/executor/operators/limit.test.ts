@@ -1,7 +1,7 @@
 import { expect, it } from "vitest";
-import { Session } from "../../../../../test/support/cypher/session.js";
-import { measure } from "../../../../../test/support/cypher/work.js";
-import { CypherEngine } from "../../index.js";
+import { Session } from "../../../../../test/support/cypher/session.ts";
+import { measure } from "../../../../../test/support/cypher/work.ts";
+import { CypherEngine } from "../../index.ts";
 
 /** Enough rows for the execution to pause before its first result. */
 const ROWS = 5_000;

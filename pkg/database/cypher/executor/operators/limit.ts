@@ -1,9 +1,9 @@
-import { CypherError } from "../../errors.js";
-import type { Count, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { END, type Operator, ROW } from "../cursor.js";
-import { asInteger } from "../expressions/calls.js";
-import type { ExecutionState } from "../state.js";
+import { CypherError } from "../../errors.ts";
+import type { Count, StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { END, type Operator, ROW } from "../cursor.ts";
+import { asInteger } from "../expressions/calls.ts";
+import type { ExecutionState } from "../state.ts";
 
 export function compileLimit(step: StepOf<"limit">, c: Compiler): Operator {
   const [skipOf, limitOf] = [step.skip, step.limit].map((count) => count && compileCount(count, c));

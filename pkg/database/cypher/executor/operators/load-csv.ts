@@ -1,8 +1,8 @@
-import { runtimeError } from "../../errors.js";
-import { wrongType } from "../../failures.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, PAUSE, perRow, ROW } from "../cursor.js";
+import { runtimeError } from "../../errors.ts";
+import { wrongType } from "../../failures.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, PAUSE, perRow, ROW } from "../cursor.ts";
 
 export function compileLoadCsv(step: StepOf<"load-csv">, c: Compiler): Operator {
   const { hasHeaders: headers, separator, variable, at } = step;

@@ -1,14 +1,14 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { runtimeError } from "../../errors.js";
-import type { EdgeEntry, MergeOrigin, NodeEntry } from "../../graph/entries.js";
-import type { Creation, StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { drain, type Operator, ROW } from "../cursor.js";
-import { eagerly, RowBuffer } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
-import { entryOf } from "../writes.js";
-import { compileCreations } from "./create.js";
-import { compileUpdates } from "./update.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { runtimeError } from "../../errors.ts";
+import type { EdgeEntry, MergeOrigin, NodeEntry } from "../../graph/entries.ts";
+import type { Creation, StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { drain, type Operator, ROW } from "../cursor.ts";
+import { eagerly, RowBuffer } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
+import { entryOf } from "../writes.ts";
+import { compileCreations } from "./create.ts";
+import { compileUpdates } from "./update.ts";
 
 export function compileMerge(step: StepOf<"merge">, c: Compiler, live: Live): Operator {
   const cursorOf = c.local(c.pipeline(step.match));

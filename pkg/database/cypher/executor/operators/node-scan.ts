@@ -1,10 +1,10 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { StepOf } from "../../planner/plan.js";
-import { compileLookup } from "../automatic-index.js";
-import type { Compiler } from "../compiler.js";
-import type { Operator } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
-import { distinctKeys, keyScan, type Pages, paged, withWrites } from "./key-scan.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import { compileLookup } from "../automatic-index.ts";
+import type { Compiler } from "../compiler.ts";
+import type { Operator } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
+import { distinctKeys, keyScan, type Pages, paged, withWrites } from "./key-scan.ts";
 
 export function compileNodeScan(
   { node, labels, lookup }: StepOf<"node-scan">,

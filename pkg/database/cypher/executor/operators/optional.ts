@@ -1,6 +1,6 @@
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { END, flatMap, type Operator, ROW } from "../cursor.js";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { END, flatMap, type Operator, ROW } from "../cursor.ts";
 
 export function compileOptional({ body }: StepOf<"optional">, c: Compiler): Operator {
   const create = c.pipeline(body);

@@ -1,15 +1,15 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { ProcedureField } from "../../context.js";
-import { CypherError } from "../../errors.js";
-import { located, missingParameter } from "../../failures.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Procedure } from "../../procedure.js";
-import { plainType, toArgument } from "../../procedure-types.js";
-import type { Compiler, Evaluate, Live } from "../compiler.js";
-import { type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.js";
-import { asInteger } from "../expressions/calls.js";
-import { eagerly } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { ProcedureField } from "../../context.ts";
+import { CypherError } from "../../errors.ts";
+import { located, missingParameter } from "../../failures.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Procedure } from "../../procedure.ts";
+import { plainType, toArgument } from "../../procedure-types.ts";
+import type { Compiler, Evaluate, Live } from "../compiler.ts";
+import { type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.ts";
+import { asInteger } from "../expressions/calls.ts";
+import { eagerly } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
 
 export function compileProcedure(step: StepOf<"procedure">, c: Compiler, live: Live): Operator {
   const procedure = c.procedures.get(step.name.toLowerCase()) as Procedure;

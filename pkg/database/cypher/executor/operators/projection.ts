@@ -1,7 +1,7 @@
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler, Evaluate } from "../compiler.js";
-import { type Operator, ROW } from "../cursor.js";
-import { Reservation } from "../memory.js";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler, Evaluate } from "../compiler.ts";
+import { type Operator, ROW } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
 
 export function compileProjection({ assignments }: StepOf<"projection">, c: Compiler): Operator {
   const slots = assignments.map(({ variable }) => variable.slot);

@@ -1,11 +1,11 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { LengthRange, StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.js";
-import { Reservation } from "../memory.js";
-import { Numbering } from "../numbering.js";
-import { Detours } from "../paths/detours.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { LengthRange, StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { type Operator, PAUSE, perRow, ROW, type Signals } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
+import { Numbering } from "../numbering.ts";
+import { Detours } from "../paths/detours.ts";
 import {
   compileHopTest,
   edgesBack,
@@ -15,11 +15,11 @@ import {
   type Link,
   rootAt,
   testsNodes,
-} from "../paths/hops.js";
-import { compileRange } from "../paths/length-range.js";
-import type { ExecutionState } from "../state.js";
-import { adjacencyOf, endsOf } from "./expand.js";
-import { KEY_BYTES } from "./key-scan.js";
+} from "../paths/hops.ts";
+import { compileRange } from "../paths/length-range.ts";
+import type { ExecutionState } from "../state.ts";
+import { adjacencyOf, endsOf } from "./expand.ts";
+import { KEY_BYTES } from "./key-scan.ts";
 
 /** What all searches of a step share. */
 interface Search {

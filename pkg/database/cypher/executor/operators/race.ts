@@ -1,7 +1,7 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { END, type Operator, PAUSE, perRow, ROW } from "../cursor.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { END, type Operator, PAUSE, perRow, ROW } from "../cursor.ts";
 
 /** The rows that the steps of one plan produce in a turn, per share. */
 const TURN_ROWS = 48;

@@ -1,9 +1,9 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { StepOf } from "../../planner/plan.js";
-import { type Operator, PAUSE, perRow } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
-import { bindEnds } from "./endpoints.js";
-import { inPages, paged, withWrites } from "./key-scan.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import { type Operator, PAUSE, perRow } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
+import { bindEnds } from "./endpoints.ts";
+import { inPages, paged, withWrites } from "./key-scan.ts";
 
 export function compileRelationshipScan({ relationship }: StepOf<"relationship-scan">): Operator {
   const { edge, types = [undefined] } = relationship;

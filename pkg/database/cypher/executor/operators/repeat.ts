@@ -1,10 +1,10 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { type Operator, PAUSE, perRow, ROW } from "../cursor.js";
-import { compileRange } from "../paths/length-range.js";
-import { bindLists, compileRounds, type Round, type Rounds } from "../paths/rounds.js";
-import { endsOf } from "./expand.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { type Operator, PAUSE, perRow, ROW } from "../cursor.ts";
+import { compileRange } from "../paths/length-range.ts";
+import { bindLists, compileRounds, type Round, type Rounds } from "../paths/rounds.ts";
+import { endsOf } from "./expand.ts";
 
 /** Matches a quantified path pattern depth first, from the end that is known. */
 export function compileRepeat(

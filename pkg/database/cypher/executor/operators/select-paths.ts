@@ -1,16 +1,16 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { integerIfWhole } from "../../../../storage/values/index.js";
-import { runtimeError } from "../../errors.js";
-import type { Expr, Segment, StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, PAUSE, type Pauses, perRow, ROW, type Signals } from "../cursor.js";
-import { Reservation } from "../memory.js";
-import { compileRange } from "../paths/length-range.js";
-import { type Arc, PathGraph, type SearchSegment } from "../paths/path-graph.js";
-import { type Arcs, PathSearch } from "../paths/path-search.js";
-import { bindLists, compileRounds } from "../paths/rounds.js";
-import type { ExecutionState } from "../state.js";
-import { endsOf } from "./expand.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { integerIfWhole } from "../../../../storage/values/index.ts";
+import { runtimeError } from "../../errors.ts";
+import type { Expr, Segment, StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, PAUSE, type Pauses, perRow, ROW, type Signals } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
+import { compileRange } from "../paths/length-range.ts";
+import { type Arc, PathGraph, type SearchSegment } from "../paths/path-graph.ts";
+import { type Arcs, PathSearch } from "../paths/path-search.ts";
+import { bindLists, compileRounds } from "../paths/rounds.ts";
+import type { ExecutionState } from "../state.ts";
+import { endsOf } from "./expand.ts";
 
 /** The paths to one end node. */
 interface Partition {

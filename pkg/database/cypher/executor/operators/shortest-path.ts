@@ -1,14 +1,14 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, PAUSE, type Pauses, perRow, ROW } from "../cursor.js";
-import { Reservation } from "../memory.js";
-import { compileHopTest } from "../paths/hops.js";
-import { compileRange } from "../paths/length-range.js";
-import type { ExecutionState } from "../state.js";
-import { adjacencyOf } from "./expand.js";
-import { KEY_BYTES } from "./key-scan.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, PAUSE, type Pauses, perRow, ROW } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
+import { compileHopTest } from "../paths/hops.ts";
+import { compileRange } from "../paths/length-range.ts";
+import type { ExecutionState } from "../state.ts";
+import { adjacencyOf } from "./expand.ts";
+import { KEY_BYTES } from "./key-scan.ts";
 
 /** A breadth-first search from one end. */
 interface Side {

@@ -1,12 +1,12 @@
-import type { Value } from "../../../../storage/values/index.js";
-import type { CatalogRow } from "../../context.js";
-import { wrongType } from "../../failures.js";
-import type { FunctionDefinition } from "../../functions/definition.js";
-import type { ShowTarget } from "../../parser/ast.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Operator, perRow, ROW } from "../cursor.js";
-import type { ExecutionState } from "../state.js";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { CatalogRow } from "../../context.ts";
+import { wrongType } from "../../failures.ts";
+import type { FunctionDefinition } from "../../functions/definition.ts";
+import type { ShowTarget } from "../../parser/ast.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Operator, perRow, ROW } from "../cursor.ts";
+import type { ExecutionState } from "../state.ts";
 
 export function compileShow(
   { target, only, ids, results, at }: StepOf<"show">,

@@ -1,9 +1,9 @@
-import { order, type Value } from "../../../../storage/values/index.js";
-import type { SortKey, StepOf } from "../../planner/plan.js";
-import type { Compiler, Evaluate, Live } from "../compiler.js";
-import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.js";
-import { Reservation } from "../memory.js";
-import { compileCount } from "./limit.js";
+import { order, type Value } from "../../../../storage/values/index.ts";
+import type { SortKey, StepOf } from "../../planner/plan.ts";
+import type { Compiler, Evaluate, Live } from "../compiler.ts";
+import { drain, generated, type Operator, PAUSE, ROW } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
+import { compileCount } from "./limit.ts";
 
 /** A row's sort keys, followed by its saved slots. */
 type Sortable = Value[];

@@ -1,15 +1,15 @@
-import { Float, type Value } from "../../../../storage/values/index.js";
-import { ChangeLimitError } from "../../change-limit.js";
-import { CypherError, runtimeError } from "../../errors.js";
-import { wrongType } from "../../failures.js";
-import { containsEntity } from "../../graph/graph-view.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { END, generated, type Operator, PAUSE, type Pauses, ROW, type Signals } from "../cursor.js";
-import { RowBuffer } from "../row-buffer.js";
-import type { CommitFailure, ExecutionState, Row } from "../state.js";
-import { refuseDangling } from "../writes.js";
-import { compileSubqueryRows } from "./apply.js";
+import { Float, type Value } from "../../../../storage/values/index.ts";
+import { ChangeLimitError } from "../../change-limit.ts";
+import { CypherError, runtimeError } from "../../errors.ts";
+import { wrongType } from "../../failures.ts";
+import { containsEntity } from "../../graph/graph-view.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { END, generated, type Operator, PAUSE, type Pauses, ROW, type Signals } from "../cursor.ts";
+import { RowBuffer } from "../row-buffer.ts";
+import type { CommitFailure, ExecutionState, Row } from "../state.ts";
+import { refuseDangling } from "../writes.ts";
+import { compileSubqueryRows } from "./apply.ts";
 
 type Body = (run: ExecutionState) => Signals;
 

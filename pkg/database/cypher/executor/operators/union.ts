@@ -1,6 +1,6 @@
-import type { StepOf, Variable } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { type Cursor, END, flatMap, type Operator, ROW } from "../cursor.js";
+import type { StepOf, Variable } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { type Cursor, END, flatMap, type Operator, ROW } from "../cursor.ts";
 
 export function compileUnion(
   { parts, results }: Omit<StepOf<"union">, "op">,

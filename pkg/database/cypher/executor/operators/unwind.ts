@@ -1,8 +1,8 @@
-import { isList, type Value } from "../../../../storage/values/index.js";
-import type { StepOf } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
-import { Reservation } from "../memory.js";
+import { isList, type Value } from "../../../../storage/values/index.ts";
+import type { StepOf } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.ts";
+import { Reservation } from "../memory.ts";
 
 export function compileUnwind(
   { variable: { slot }, list }: StepOf<"unwind">,

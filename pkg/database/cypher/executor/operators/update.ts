@@ -1,28 +1,28 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
 import {
   EdgeValue,
   NodeValue,
   type Value,
   type ValueMap,
-} from "../../../../storage/values/index.js";
-import { refuseVirtual } from "../../apoc/virtual.js";
-import { wrongType } from "../../failures.js";
-import type { EdgeEntry, NodeEntry } from "../../graph/entries.js";
-import type { PropertyAssignment, StepOf, Update } from "../../planner/plan.js";
-import { isEntity } from "../../planner/seeks.js";
-import type { Compiler, Live } from "../compiler.js";
-import { type Operator, ROW } from "../cursor.js";
-import { compileLabelList } from "../expressions/entities.js";
-import { checkedProperties, checkProperty } from "../property-values.js";
-import { eagerly } from "../row-buffer.js";
-import type { ExecutionState } from "../state.js";
+} from "../../../../storage/values/index.ts";
+import { refuseVirtual } from "../../apoc/virtual.ts";
+import { wrongType } from "../../failures.ts";
+import type { EdgeEntry, NodeEntry } from "../../graph/entries.ts";
+import type { PropertyAssignment, StepOf, Update } from "../../planner/plan.ts";
+import { isEntity } from "../../planner/seeks.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { type Operator, ROW } from "../cursor.ts";
+import { compileLabelList } from "../expressions/entities.ts";
+import { checkedProperties, checkProperty } from "../property-values.ts";
+import { eagerly } from "../row-buffer.ts";
+import type { ExecutionState } from "../state.ts";
 import {
   changeLabels,
   entryOf,
   patchProperties,
   replaceProperties,
   withTested,
-} from "../writes.js";
+} from "../writes.ts";
 
 type Write = (run: ExecutionState) => void;
 

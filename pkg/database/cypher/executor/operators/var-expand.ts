@@ -1,11 +1,11 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { LengthRange, StepOf } from "../../planner/plan.js";
-import type { Compiler, Live } from "../compiler.js";
-import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.js";
-import { compileHopTest } from "../paths/hops.js";
-import { compileRange } from "../paths/length-range.js";
-import { adjacencyOf, endsOf } from "./expand.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { LengthRange, StepOf } from "../../planner/plan.ts";
+import type { Compiler, Live } from "../compiler.ts";
+import { END, flatMap, type Operator, PAUSE, ROW } from "../cursor.ts";
+import { compileHopTest } from "../paths/hops.ts";
+import { compileRange } from "../paths/length-range.ts";
+import { adjacencyOf, endsOf } from "./expand.ts";
 
 /** Up to this length, a path is searched for a relationship instead of keeping a set. */
 const SHORT_PATH = 32;

@@ -1,13 +1,13 @@
 /** Chooses between an index lookup, which reads SQLite, and a scan, which reads the cache. */
 
-import type { Key, RangeEntry } from "../../../../storage/keyed-graph.js";
-import type { IndexRange, StepOf } from "../../planner/plan.js";
-import type { ExecutionState } from "../state.js";
-import { keyRanges, rangePages } from "./index-range.js";
-import { isUsable, seekPages } from "./index-seek.js";
-import type { SeekValue } from "./key-scan.js";
-import { scanNodes } from "./node-scan.js";
-import { scanRelationshipKeys } from "./relationship-scan.js";
+import type { Key, RangeEntry } from "../../../../storage/keyed-graph.ts";
+import type { IndexRange, StepOf } from "../../planner/plan.ts";
+import type { ExecutionState } from "../state.ts";
+import { keyRanges, rangePages } from "./index-range.ts";
+import { isUsable, seekPages } from "./index-seek.ts";
+import type { SeekValue } from "./key-scan.ts";
+import { scanNodes } from "./node-scan.ts";
+import { scanRelationshipKeys } from "./relationship-scan.ts";
 
 export type IndexLookup = StepOf<"index-range" | "index-seek">;
 

@@ -1,8 +1,8 @@
-import type { Lookup, Variable } from "../../planner/plan.js";
-import { compileLookup } from "../automatic-index.js";
-import type { Compiler } from "../compiler.js";
-import { argument, END, flatMap, type Operator, ROW } from "../cursor.js";
-import { keyScan } from "./key-scan.js";
+import type { Lookup, Variable } from "../../planner/plan.ts";
+import { compileLookup } from "../automatic-index.ts";
+import type { Compiler } from "../compiler.ts";
+import { argument, END, flatMap, type Operator, ROW } from "../cursor.ts";
+import { keyScan } from "./key-scan.ts";
 
 /** A seek that finds at most this many entities is selective enough. */
 const NARROW_ROWS = 8;

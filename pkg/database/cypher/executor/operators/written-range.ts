@@ -1,8 +1,8 @@
-import type { Key, RangeSeek, SearchIndex } from "../../../../storage/keyed-graph.js";
-import { orderOf } from "../../graph/written-entities.js";
-import { CYPHER_LIMITS } from "../../limits.js";
-import type { ExecutionState } from "../state.js";
-import { unwritten } from "./key-scan.js";
+import type { Key, RangeSeek, SearchIndex } from "../../../../storage/keyed-graph.ts";
+import { orderOf } from "../../graph/written-entities.ts";
+import { CYPHER_LIMITS } from "../../limits.ts";
+import type { ExecutionState } from "../state.ts";
+import { unwritten } from "./key-scan.ts";
 
 /** Merges the pages of an index range with the transaction's writes, and keeps the index's order. */
 export function withWritesInOrder(

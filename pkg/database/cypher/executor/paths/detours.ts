@@ -1,10 +1,10 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { LengthRange, Relationship } from "../../planner/plan.js";
-import { adjacencyOf } from "../operators/expand.js";
-import { KEY_BYTES } from "../operators/key-scan.js";
-import type { ExecutionState } from "../state.js";
-import { edgesBack, extended, type HopTest, joined, type Link, rootAt } from "./hops.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { LengthRange, Relationship } from "../../planner/plan.ts";
+import { adjacencyOf } from "../operators/expand.ts";
+import { KEY_BYTES } from "../operators/key-scan.ts";
+import type { ExecutionState } from "../state.ts";
+import { edgesBack, extended, type HopTest, joined, type Link, rootAt } from "./hops.ts";
 
 /**
  * Finds trails to nodes whose distance is below the minimum length. Such a trail consists of a prefix

@@ -1,9 +1,9 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Neighbors } from "../../graph/neighbors.js";
-import type { Relationship, Variable } from "../../planner/plan.js";
-import { variablesIn } from "../../planner/traversal.js";
-import type { Compiler, Test } from "../compiler.js";
-import type { ExecutionState } from "../state.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Neighbors } from "../../graph/neighbors.ts";
+import type { Relationship, Variable } from "../../planner/plan.ts";
+import { variablesIn } from "../../planner/traversal.ts";
+import type { Compiler, Test } from "../compiler.ts";
+import type { ExecutionState } from "../state.ts";
 
 /** Tests the current relationship of a node, which is traversed in the pattern's direction or against it. */
 export type HopTest = (neighbors: Neighbors, isForward: boolean, run: ExecutionState) => boolean;

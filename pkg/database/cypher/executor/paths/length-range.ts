@@ -1,8 +1,8 @@
-import { repetitionsWithin } from "../../planner/length-limits.js";
-import type { LengthRange } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { unlessFailing } from "../expressions/deferred-errors.js";
-import type { ExecutionState } from "../state.js";
+import { repetitionsWithin } from "../../planner/length-limits.ts";
+import type { LengthRange } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { unlessFailing } from "../expressions/deferred-errors.ts";
+import type { ExecutionState } from "../state.ts";
 
 const SINGLE: LengthRange = { min: 1, max: 1 };
 

@@ -1,9 +1,9 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Value } from "../../../../storage/values/index.js";
-import type { LengthRange } from "../../planner/plan.js";
-import type { Reservation } from "../memory.js";
-import type { ExecutionState } from "../state.js";
-import type { Rounds } from "./rounds.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Value } from "../../../../storage/values/index.ts";
+import type { LengthRange } from "../../planner/plan.ts";
+import type { Reservation } from "../memory.ts";
+import type { ExecutionState } from "../state.ts";
+import type { Rounds } from "./rounds.ts";
 
 /** A node of the graph at one position in the pattern. */
 export interface Vertex {

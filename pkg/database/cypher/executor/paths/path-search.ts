@@ -1,6 +1,6 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { ExecutionState } from "../state.js";
-import type { Arc, PathGraph, SearchSegment, Vertex } from "./path-graph.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { ExecutionState } from "../state.ts";
+import type { Arc, PathGraph, SearchSegment, Vertex } from "./path-graph.ts";
 
 /** The arcs of a path, from its end back to the start of the search. */
 export type Arcs = readonly Arc[];

@@ -1,12 +1,12 @@
-import type { Key } from "../../../../storage/keyed-graph.js";
-import type { Value } from "../../../../storage/values/index.js";
-import { Neighbors } from "../../graph/neighbors.js";
-import type { Expr, Relationship, Repetition, Variable } from "../../planner/plan.js";
-import type { Compiler } from "../compiler.js";
-import { drain } from "../cursor.js";
-import { adjacencyOf } from "../operators/expand.js";
-import type { ExecutionState } from "../state.js";
-import { compileHopTest } from "./hops.js";
+import type { Key } from "../../../../storage/keyed-graph.ts";
+import type { Value } from "../../../../storage/values/index.ts";
+import { Neighbors } from "../../graph/neighbors.ts";
+import type { Expr, Relationship, Repetition, Variable } from "../../planner/plan.ts";
+import type { Compiler } from "../compiler.ts";
+import { drain } from "../cursor.ts";
+import { adjacencyOf } from "../operators/expand.ts";
+import type { ExecutionState } from "../state.ts";
+import { compileHopTest } from "./hops.ts";
 
 /** One repetition of a part of a pattern. */
 export interface Round {

@@ -1,5 +1,5 @@
-import { ReplicationError } from "../../../service/index.js";
-import { type Failure, QueryError, toFailure } from "../../../session/index.js";
+import { ReplicationError } from "../../../service/index.ts";
+import { type Failure, QueryError, toFailure } from "../../../session/index.ts";
 
 const INVALID_REQUEST = "Neo.ClientError.Request.Invalid";
 

@@ -1,6 +1,6 @@
-import { type JsonObject, type JsonValue, numberLiteral } from "../../../../base/index.js";
-import { withSeconds } from "../../../../storage/values/temporal/instants.js";
-import { pointText } from "./value-text.js";
+import { type JsonObject, type JsonValue, numberLiteral } from "../../../../base/index.ts";
+import { withSeconds } from "../../../../storage/values/temporal/instants.ts";
+import { pointText } from "./value-text.ts";
 
 /**
  * Serializes a value in the plain JSON format of Neo4j's Query API. An INTEGER keeps all its digits

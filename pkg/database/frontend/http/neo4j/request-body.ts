@@ -1,7 +1,7 @@
-import { parseJson } from "../../../../admin/http/json-body.js";
-import { invalid } from "../../../../admin/invalid-field.js";
-import { endOfJsonString, findRoundedInteger } from "../../../../base/index.js";
-import { float, integer, type Value, type ValueMap } from "../../../../storage/values/index.js";
+import { parseJson } from "../../../../admin/http/json-body.ts";
+import { invalid } from "../../../../admin/invalid-field.ts";
+import { endOfJsonString, findRoundedInteger } from "../../../../base/index.ts";
+import { float, integer, type Value, type ValueMap } from "../../../../storage/values/index.ts";
 
 const LITERAL = /true|false|null|[-+.\deE]+/y;
 const SEPARATORS = /[\s,:]*/y;

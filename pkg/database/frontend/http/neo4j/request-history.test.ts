@@ -1,6 +1,6 @@
 import { expect, it } from "vitest";
-import { RequestHistory } from "./request-history.js";
-import type { Body } from "./result-body.js";
+import { RequestHistory } from "./request-history.ts";
+import type { Body } from "./result-body.ts";
 
 const request = (requestId: string | undefined, more = {}) => ({
   action: "run",

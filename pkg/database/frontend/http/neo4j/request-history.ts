@@ -4,9 +4,9 @@
  */
 
 import { hash } from "node:crypto";
-import type { Principal } from "../../../service/index.js";
-import { QueryError } from "../../../session/index.js";
-import type { Body } from "./result-body.js";
+import type { Principal } from "../../../service/index.ts";
+import { QueryError } from "../../../session/index.ts";
+import type { Body } from "./result-body.ts";
 
 /** A longer result is not kept for a retry. */
 const RESULT_CHARS_MAX = 32_768;

@@ -1,10 +1,10 @@
-import type { JsonValue } from "../../../../base/index.js";
-import type { QueryResult } from "../../../session/index.js";
-import type { HttpContext } from "../database-context.js";
-import { allRows } from "../statements.js";
-import { toPlainText } from "./plain-json.js";
-import { summaryFields } from "./summary.js";
-import { toTyped } from "./typed-json.js";
+import type { JsonValue } from "../../../../base/index.ts";
+import type { QueryResult } from "../../../session/index.ts";
+import type { HttpContext } from "../database-context.ts";
+import { allRows } from "../statements.ts";
+import { toPlainText } from "./plain-json.ts";
+import { summaryFields } from "./summary.ts";
+import { toTyped } from "./typed-json.ts";
 
 /** The members of a response. `data` is already serialized. */
 export type Body = { readonly data?: string } & Readonly<Record<string, unknown>>;

@@ -1,14 +1,14 @@
 import type { FastifyInstance } from "fastify";
-import type { Dialect } from "../../../../admin/http/dialect.js";
-import { orRevocation } from "../../../../admin/http/principal.js";
-import { sendVerbatim } from "../../../../admin/http/response.js";
-import { addRoute, type Route, type RouteCall } from "../../../../admin/http/route.js";
-import { ANY, object } from "../../../../admin/http/schemas.js";
-import { invalid } from "../../../../admin/invalid-field.js";
-import { ValueError, type ValueMap } from "../../../../storage/values/index.js";
-import type { ReplicationError } from "../../../service/index.js";
-import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.js";
-import type { HttpContext } from "../database-context.js";
+import type { Dialect } from "../../../../admin/http/dialect.ts";
+import { orRevocation } from "../../../../admin/http/principal.ts";
+import { sendVerbatim } from "../../../../admin/http/response.ts";
+import { addRoute, type Route, type RouteCall } from "../../../../admin/http/route.ts";
+import { ANY, object } from "../../../../admin/http/schemas.ts";
+import { invalid } from "../../../../admin/invalid-field.ts";
+import { ValueError, type ValueMap } from "../../../../storage/values/index.ts";
+import type { ReplicationError } from "../../../service/index.ts";
+import { type DatabaseName, databaseNamed, type Queries } from "../../../session/index.ts";
+import type { HttpContext } from "../database-context.ts";
 import {
   parseStatementRequest,
   STATEMENT,
@@ -17,14 +17,14 @@ import {
   toHttpError,
   transactionOptions,
   withoutSocketTimeout,
-} from "../statements.js";
-import { errorFields, statusOf } from "./errors.js";
-import { parseRequestBody } from "./request-body.js";
-import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";
-import { AFFINITY, TransactionRouter } from "./transaction-router.js";
-import type { TransactionRequest } from "./transactions.js";
-import { TYPED_JSON } from "./typed-json.js";
-import { fromTypedMap } from "./typed-parameters.js";
+} from "../statements.ts";
+import { errorFields, statusOf } from "./errors.ts";
+import { parseRequestBody } from "./request-body.ts";
+import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.ts";
+import { AFFINITY, TransactionRouter } from "./transaction-router.ts";
+import type { TransactionRequest } from "./transactions.ts";
+import { TYPED_JSON } from "./typed-json.ts";
+import { fromTypedMap } from "./typed-parameters.ts";
 
 const BODY = object({
   ...STATEMENT,

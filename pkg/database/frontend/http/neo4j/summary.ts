@@ -1,4 +1,4 @@
-import { type Notice, type Summary, toNotification } from "../../../session/index.js";
+import { type Notice, type Summary, toNotification } from "../../../session/index.ts";
 
 type PlanStep = NonNullable<Summary["plan"]>;
 

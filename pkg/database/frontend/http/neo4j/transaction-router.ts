@@ -1,20 +1,20 @@
-import { idempotencyKey } from "../../../../admin/http/headers.js";
-import { principalOf } from "../../../../admin/http/principal.js";
-import { toReplicationError } from "../../../../admin/http/problem.js";
-import type { RouteCall } from "../../../../admin/http/route.js";
-import { isError } from "../../../../base/built-ins.js";
+import { idempotencyKey } from "../../../../admin/http/headers.ts";
+import { principalOf } from "../../../../admin/http/principal.ts";
+import { toReplicationError } from "../../../../admin/http/problem.ts";
+import type { RouteCall } from "../../../../admin/http/route.ts";
+import { isError } from "../../../../base/built-ins.ts";
 import {
   type ErrorData,
   fromErrorData,
   ReplicationError,
   toErrorData,
-} from "../../../../replication/errors.js";
-import type { Principal } from "../../../service/index.js";
-import { type Queries, QueryError } from "../../../session/index.js";
-import type { HttpContext } from "../database-context.js";
-import { type StatementRequest, toHttpError, transactionOptions } from "../statements.js";
-import type { Body, ResultShape } from "./result-body.js";
-import { ExplicitTransactions, type TransactionRequest } from "./transactions.js";
+} from "../../../../replication/errors.ts";
+import type { Principal } from "../../../service/index.ts";
+import { type Queries, QueryError } from "../../../session/index.ts";
+import type { HttpContext } from "../database-context.ts";
+import { type StatementRequest, toHttpError, transactionOptions } from "../statements.ts";
+import type { Body, ResultShape } from "./result-body.ts";
+import { ExplicitTransactions, type TransactionRequest } from "./transactions.ts";
 
 /** The header that names the node holding a transaction. Neo4j's clients echo it. */
 export const AFFINITY = "neo4j-cluster-affinity";

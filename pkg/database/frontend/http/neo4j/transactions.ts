@@ -1,14 +1,14 @@
-import type { JsonObject } from "../../../../base/index.js";
-import type { Principal } from "../../../service/index.js";
+import type { JsonObject } from "../../../../base/index.ts";
+import type { Principal } from "../../../service/index.ts";
 import {
   type Queries,
   QueryError,
   type QueryTransaction,
   type TransactionOptions,
-} from "../../../session/index.js";
-import type { HttpContext } from "../database-context.js";
-import { EndedTransactions, RequestHistory } from "./request-history.js";
-import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.js";
+} from "../../../session/index.ts";
+import type { HttpContext } from "../database-context.ts";
+import { EndedTransactions, RequestHistory } from "./request-history.ts";
+import { type Body, dataOf, type ResultShape, ROWS } from "./result-body.ts";
 
 /** A request of an explicit transaction. It may come from another member, so it is a peer format. */
 export interface TransactionRequest extends ResultShape {

@@ -1,7 +1,7 @@
-import { type JsonObject, type JsonValue, numberLiteral } from "../../../../base/index.js";
-import { setOwn } from "../../../../storage/values/stored.js";
-import { withSeconds } from "../../../../storage/values/temporal/instants.js";
-import { pointText } from "./value-text.js";
+import { type JsonObject, type JsonValue, numberLiteral } from "../../../../base/index.ts";
+import { setOwn } from "../../../../storage/values/stored.ts";
+import { withSeconds } from "../../../../storage/values/temporal/instants.ts";
+import { pointText } from "./value-text.ts";
 
 /** The media types of Neo4j's typed JSON, in which every value carries its type. */
 export const TYPED_JSON = /^application\/vnd\.neo4j\.query(\.v1\.[01])?(\+json)?(?=\s*(;|$))/i;

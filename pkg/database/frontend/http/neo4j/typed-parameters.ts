@@ -1,4 +1,4 @@
-import { invalid } from "../../../../admin/invalid-field.js";
+import { invalid } from "../../../../admin/invalid-field.ts";
 import {
   constructPoint,
   float,
@@ -11,8 +11,8 @@ import {
   toNumber,
   type Value,
   type ValueMap,
-} from "../../../../storage/values/index.js";
-import { isNumeric } from "../../../../storage/values/numbers.js";
+} from "../../../../storage/values/index.ts";
+import { isNumeric } from "../../../../storage/values/numbers.ts";
 
 /** Returns undefined if `_value` does not have the form that the type requires. */
 type Decoder = (value: Value) => Value | undefined;

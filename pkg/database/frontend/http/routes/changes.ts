@@ -1,25 +1,25 @@
 import type { FastifyInstance } from "fastify";
-import { singleHeader } from "../../../../admin/http/headers.js";
-import { throwIfRevoked } from "../../../../admin/http/principal.js";
-import { toProblem, toReplicationError } from "../../../../admin/http/problem.js";
-import { booleanParam, stringParam } from "../../../../admin/http/query-string.js";
-import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
-import { ANY } from "../../../../admin/http/schemas.js";
-import { invalid } from "../../../../admin/invalid-field.js";
+import { singleHeader } from "../../../../admin/http/headers.ts";
+import { throwIfRevoked } from "../../../../admin/http/principal.ts";
+import { toProblem, toReplicationError } from "../../../../admin/http/problem.ts";
+import { booleanParam, stringParam } from "../../../../admin/http/query-string.ts";
+import { addRoute, type RouteCall } from "../../../../admin/http/route.ts";
+import { ANY } from "../../../../admin/http/schemas.ts";
+import { invalid } from "../../../../admin/invalid-field.ts";
 import {
   isTermOfNewHistory,
   type LogIndex,
   type Position,
   toLogIndex,
   withCanonicalIntegers,
-} from "../../../../base/index.js";
-import type { JsonFormat } from "../../../../storage/values/index.js";
-import { type Change, type EncodedBatch, parseBookmark } from "../../../service/index.js";
-import { NDJSON_TYPE, streamData } from "../data-response.js";
-import type { HttpContext } from "../database-context.js";
-import { TYPES_QUERY } from "../graph-schemas.js";
-import { serializeResponse } from "../plain-data.js";
-import { jsonFormatParam } from "../request-options.js";
+} from "../../../../base/index.ts";
+import type { JsonFormat } from "../../../../storage/values/index.ts";
+import { type Change, type EncodedBatch, parseBookmark } from "../../../service/index.ts";
+import { NDJSON_TYPE, streamData } from "../data-response.ts";
+import type { HttpContext } from "../database-context.ts";
+import { TYPES_QUERY } from "../graph-schemas.ts";
+import { serializeResponse } from "../plain-data.ts";
+import { jsonFormatParam } from "../request-options.ts";
 
 /** How a stream format encodes a change, an error and a heartbeat. */
 interface Framing {

@@ -1,11 +1,11 @@
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../../test/support/query-fixture.js";
-import { createTestService } from "../../../../../test/support/service.js";
-import type { HttpServer } from "../../../../admin/http/listener.js";
-import { silentLogger } from "../../../../runtime/index.js";
-import { systemClock, systemRandom, systemTimers } from "../../../../runtime/node/index.js";
-import { parseTokens } from "../../../service/index.js";
-import { createHttpServer } from "../server.js";
+import { openQueryFixture, type QueryFixture } from "../../../../../test/support/query-fixture.ts";
+import { createTestService } from "../../../../../test/support/service.ts";
+import type { HttpServer } from "../../../../admin/http/listener.ts";
+import { silentLogger } from "../../../../runtime/index.ts";
+import { systemClock, systemRandom, systemTimers } from "../../../../runtime/node/index.ts";
+import { parseTokens } from "../../../service/index.ts";
+import { createHttpServer } from "../server.ts";
 
 let fixture: QueryFixture;
 let server: HttpServer;

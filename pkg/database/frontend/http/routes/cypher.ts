@@ -1,20 +1,20 @@
 import type { FastifyInstance, FastifyReply } from "fastify";
-import { orRevocation } from "../../../../admin/http/principal.js";
-import { toProblem, toReplicationError } from "../../../../admin/http/problem.js";
-import { sendJsonText } from "../../../../admin/http/response.js";
-import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
-import { listOf, object } from "../../../../admin/http/schemas.js";
-import { withCanonicalIntegers } from "../../../../base/index.js";
+import { orRevocation } from "../../../../admin/http/principal.ts";
+import { toProblem, toReplicationError } from "../../../../admin/http/problem.ts";
+import { sendJsonText } from "../../../../admin/http/response.ts";
+import { addRoute, type RouteCall } from "../../../../admin/http/route.ts";
+import { listOf, object } from "../../../../admin/http/schemas.ts";
+import { withCanonicalIntegers } from "../../../../base/index.ts";
 import {
   type CommittedResult,
   type Queries,
   type Summary,
   toNotification,
-} from "../../../session/index.js";
-import { setBookmark, streamData } from "../data-response.js";
-import type { HttpContext } from "../database-context.js";
-import { TYPES_QUERY } from "../graph-schemas.js";
-import { jsonFormatParam } from "../request-options.js";
+} from "../../../session/index.ts";
+import { setBookmark, streamData } from "../data-response.ts";
+import type { HttpContext } from "../database-context.ts";
+import { TYPES_QUERY } from "../graph-schemas.ts";
+import { jsonFormatParam } from "../request-options.ts";
 import {
   allRows,
   parseStatementRequest,
@@ -24,7 +24,7 @@ import {
   toHttpError,
   transactionOptions,
   withoutSocketTimeout,
-} from "../statements.js";
+} from "../statements.ts";
 
 export function addCypherRoutes(
   app: FastifyInstance,

@@ -1,16 +1,16 @@
 import type { FastifyInstance } from "fastify";
-import { auditEntry } from "../../../../admin/http/audit.js";
-import { orRevocation } from "../../../../admin/http/principal.js";
-import { toProblem, toReplicationError } from "../../../../admin/http/problem.js";
-import { enumParam } from "../../../../admin/http/query-string.js";
-import type { ResponseStream } from "../../../../admin/http/response-stream.js";
-import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
-import { executionBytes, MEMORY_LIMITS } from "../../../service/index.js";
-import { streamData } from "../data-response.js";
-import type { HttpContext } from "../database-context.js";
-import { READ_QUERY } from "../graph-schemas.js";
-import { readOptions } from "../request-options.js";
-import { withoutSocketTimeout } from "../statements.js";
+import { auditEntry } from "../../../../admin/http/audit.ts";
+import { orRevocation } from "../../../../admin/http/principal.ts";
+import { toProblem, toReplicationError } from "../../../../admin/http/problem.ts";
+import { enumParam } from "../../../../admin/http/query-string.ts";
+import type { ResponseStream } from "../../../../admin/http/response-stream.ts";
+import { addRoute, type RouteCall } from "../../../../admin/http/route.ts";
+import { executionBytes, MEMORY_LIMITS } from "../../../service/index.ts";
+import { streamData } from "../data-response.ts";
+import type { HttpContext } from "../database-context.ts";
+import { READ_QUERY } from "../graph-schemas.ts";
+import { readOptions } from "../request-options.ts";
+import { withoutSocketTimeout } from "../statements.ts";
 
 type Dump = NonNullable<HttpContext["dump"]>;
 

@@ -1,21 +1,21 @@
-import { booleanParam } from "../../../../admin/http/query-string.js";
-import { sendJsonText } from "../../../../admin/http/response.js";
-import type { RouteCall } from "../../../../admin/http/route.js";
+import { booleanParam } from "../../../../admin/http/query-string.ts";
+import { sendJsonText } from "../../../../admin/http/response.ts";
+import type { RouteCall } from "../../../../admin/http/route.ts";
 import {
   type Precondition,
   ReplicationError,
   type WriteOptions,
   type WriteResult,
-} from "../../../service/index.js";
+} from "../../../service/index.ts";
 import {
   receiptText,
   redirectFromFollower,
   redirectToLeader,
   setBookmark,
-} from "../data-response.js";
-import type { HttpContext } from "../database-context.js";
-import { toStoredData } from "../plain-data.js";
-import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.js";
+} from "../data-response.ts";
+import type { HttpContext } from "../database-context.ts";
+import { toStoredData } from "../plain-data.ts";
+import { jsonFormatParam, parsePrecondition, toETag, writeOptions } from "../request-options.ts";
 
 /** Applies one operation with the request's preconditions and sends the response. */
 export async function writeOne(

@@ -1,36 +1,36 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { idempotencyKey } from "../../../../admin/http/headers.js";
-import { objectBody, rejectUnknownFields } from "../../../../admin/http/object-body.js";
+import { idempotencyKey } from "../../../../admin/http/headers.ts";
+import { objectBody, rejectUnknownFields } from "../../../../admin/http/object-body.ts";
 import {
   booleanParam,
   enumParam,
   integerParam,
   stringParam,
-} from "../../../../admin/http/query-string.js";
-import { CACHE_CONTROL } from "../../../../admin/http/response.js";
-import { addRoute, type RouteCall } from "../../../../admin/http/route.js";
-import { listOf, object, ref, WRITE_HEADERS } from "../../../../admin/http/schemas.js";
-import { invalid } from "../../../../admin/invalid-field.js";
-import { plainName } from "../../../../storage/values/index.js";
+} from "../../../../admin/http/query-string.ts";
+import { CACHE_CONTROL } from "../../../../admin/http/response.ts";
+import { addRoute, type RouteCall } from "../../../../admin/http/route.ts";
+import { listOf, object, ref, WRITE_HEADERS } from "../../../../admin/http/schemas.ts";
+import { invalid } from "../../../../admin/invalid-field.ts";
+import { plainName } from "../../../../storage/values/index.ts";
 import {
   type GraphEdge,
   type GraphNode,
   OPERATION_FIELDS,
   type ReadResult,
   ReplicationError,
-} from "../../../service/index.js";
-import { sendRead } from "../data-response.js";
-import type { HttpContext } from "../database-context.js";
-import { conditions, order, ranges } from "../graph-filters.js";
+} from "../../../service/index.ts";
+import { sendRead } from "../data-response.ts";
+import type { HttpContext } from "../database-context.ts";
+import { conditions, order, ranges } from "../graph-filters.ts";
 import {
   PAGE_QUERY,
   PRECONDITION_HEADERS,
   READ_QUERY,
   TYPES_QUERY,
   WRITE_QUERY,
-} from "../graph-schemas.js";
-import { isNotModified, jsonFormatParam, readOptions, toETag } from "../request-options.js";
-import { writeBatch, writeOne } from "./graph-writes.js";
+} from "../graph-schemas.ts";
+import { isNotModified, jsonFormatParam, readOptions, toETag } from "../request-options.ts";
+import { writeBatch, writeOne } from "./graph-writes.ts";
 
 const BOUND = { type: "string", description: "KEY is a property name." } as const;
 /** Filter and ordering parameters of `GET /nodes`. */

@@ -1,12 +1,12 @@
 import type { FastifyInstance, FastifyRequest } from "fastify";
-import { originOf } from "../../../../admin/http/audit.js";
-import { principalOf } from "../../../../admin/http/principal.js";
-import { sendJson } from "../../../../admin/http/response.js";
-import { addRoute } from "../../../../admin/http/route.js";
-import { ANY } from "../../../../admin/http/schemas.js";
-import { ReplicationError } from "../../../service/index.js";
-import type { ListedActivity, Registry, Viewer } from "../../../txn/index.js";
-import type { HttpContext } from "../database-context.js";
+import { originOf } from "../../../../admin/http/audit.ts";
+import { principalOf } from "../../../../admin/http/principal.ts";
+import { sendJson } from "../../../../admin/http/response.ts";
+import { addRoute } from "../../../../admin/http/route.ts";
+import { ANY } from "../../../../admin/http/schemas.ts";
+import { ReplicationError } from "../../../service/index.ts";
+import type { ListedActivity, Registry, Viewer } from "../../../txn/index.ts";
+import type { HttpContext } from "../database-context.ts";
 
 const SUMMARIES = {
   cancel: "Cancel the running statement of a transaction",

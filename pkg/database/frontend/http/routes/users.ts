@@ -1,14 +1,14 @@
 import type { FastifyInstance } from "fastify";
-import { originOf } from "../../../../admin/http/audit.js";
-import { idempotencyKey } from "../../../../admin/http/headers.js";
-import { objectBody, rejectUnknownFields } from "../../../../admin/http/object-body.js";
-import { principalOf } from "../../../../admin/http/principal.js";
-import { sendJson } from "../../../../admin/http/response.js";
-import { addRoute, type Route, type RouteCall } from "../../../../admin/http/route.js";
-import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../../../../admin/http/schemas.js";
-import { invalid } from "../../../../admin/invalid-field.js";
-import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.js";
-import type { HttpContext } from "../database-context.js";
+import { originOf } from "../../../../admin/http/audit.ts";
+import { idempotencyKey } from "../../../../admin/http/headers.ts";
+import { objectBody, rejectUnknownFields } from "../../../../admin/http/object-body.ts";
+import { principalOf } from "../../../../admin/http/principal.ts";
+import { sendJson } from "../../../../admin/http/response.ts";
+import { addRoute, type Route, type RouteCall } from "../../../../admin/http/route.ts";
+import { ANY, listOf, object, type Schema, WRITE_HEADERS } from "../../../../admin/http/schemas.ts";
+import { invalid } from "../../../../admin/invalid-field.ts";
+import { ROLES, type UserInfo, type UserRequest } from "../../../service/index.ts";
+import type { HttpContext } from "../database-context.ts";
 
 type Body = Readonly<Record<string, unknown>>;
 

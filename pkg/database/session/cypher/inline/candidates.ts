@@ -1,7 +1,7 @@
-import { INLINE_LIMITS } from "../../inline/limits.js";
-import { fits } from "../../inline/size.js";
-import { StatementProfile } from "../../inline/statement-profile.js";
-import type { StatementText, StatementType } from "../protocol.js";
+import { INLINE_LIMITS } from "../../inline/limits.ts";
+import { fits } from "../../inline/size.ts";
+import { StatementProfile } from "../../inline/statement-profile.ts";
+import type { StatementText, StatementType } from "../protocol.ts";
 
 /**
  * Constructs whose cost the step allowance does not bound, or that need more than a snapshot: files,

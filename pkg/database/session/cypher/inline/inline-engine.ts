@@ -3,19 +3,19 @@ import {
   byteBudget,
   partOfBudget,
   type QueryMemory,
-} from "../../../../base/index.js";
-import type { Clock } from "../../../../runtime/index.js";
-import { LOW_LATENCY_TUNING } from "../../../../storage/cache/read-cache.js";
-import { GraphSnapshots } from "../../../../storage/sqlite/graph/graph-snapshots.js";
-import { CypherEngine } from "../../../cypher/index.js";
-import { INLINE_LIMITS } from "../../inline/limits.js";
-import { fits } from "../../inline/size.js";
-import { TOKENS_MAX } from "../../token-limit.js";
+} from "../../../../base/index.ts";
+import type { Clock } from "../../../../runtime/index.ts";
+import { LOW_LATENCY_TUNING } from "../../../../storage/cache/read-cache.ts";
+import { GraphSnapshots } from "../../../../storage/sqlite/graph/graph-snapshots.ts";
+import { CypherEngine } from "../../../cypher/index.ts";
+import { INLINE_LIMITS } from "../../inline/limits.ts";
+import { fits } from "../../inline/size.ts";
+import { TOKENS_MAX } from "../../token-limit.ts";
 import {
   HostedTransaction,
   type HostedTransactionDeps,
   type Plans,
-} from "../hosted-transaction.js";
+} from "../hosted-transaction.ts";
 import type {
   Batch,
   Changes,
@@ -24,10 +24,10 @@ import type {
   Shown,
   Started,
   TransactionStart,
-} from "../protocol.js";
-import { type Statement, terminated } from "../statement-run.js";
-import type { Steps } from "../steps.js";
-import type { Candidate } from "./candidates.js";
+} from "../protocol.ts";
+import { type Statement, terminated } from "../statement-run.ts";
+import type { Steps } from "../steps.ts";
+import type { Candidate } from "./candidates.ts";
 
 /** A transaction between two statements. It is immutable, so an abandoned attempt leaves no trace. */
 export interface InlineState {

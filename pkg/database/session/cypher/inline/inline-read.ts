@@ -1,8 +1,8 @@
-import type { Position } from "../../../../base/index.js";
-import type { Batch, Started, StatementType, Summary } from "../protocol.js";
-import type { CommittedResult } from "../query-transaction.js";
-import { hasEnded } from "../refusals.js";
-import { splitBatch } from "../row-batches.js";
+import type { Position } from "../../../../base/index.ts";
+import type { Batch, Started, StatementType, Summary } from "../protocol.ts";
+import type { CommittedResult } from "../query-transaction.ts";
+import { hasEnded } from "../refusals.ts";
+import { splitBatch } from "../row-batches.ts";
 
 /** The result of a read that has run to its end. It holds no snapshot, and needs no cleanup. */
 export class InlineRead implements CommittedResult {

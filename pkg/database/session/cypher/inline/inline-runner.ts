@@ -1,14 +1,14 @@
-import { type ByteBudget, NO_POSITION, type Position } from "../../../../base/index.js";
-import { InlineScheduler, type InlineSchedulerDeps } from "../../inline/inline-scheduler.js";
-import { Candidates } from "./candidates.js";
+import { type ByteBudget, NO_POSITION, type Position } from "../../../../base/index.ts";
+import { InlineScheduler, type InlineSchedulerDeps } from "../../inline/inline-scheduler.ts";
+import { Candidates } from "./candidates.ts";
 import type {
   InlineEngine,
   InlineReplay,
   InlineRun,
   ReplayRequest,
   RunRequest,
-} from "./inline-engine.js";
-import { RecentCommits } from "./recent-commits.js";
+} from "./inline-engine.ts";
+import { RecentCommits } from "./recent-commits.ts";
 
 export interface InlineRunnerDeps extends InlineSchedulerDeps {
   /** The database file. */
@@ -85,7 +85,7 @@ export class InlineRunner extends InlineScheduler {
 
   /** A server that repeats no statement keeps the engine out of its main thread. */
   #load(): Promise<InlineEngine> {
-    this.#loading ??= import("./inline-engine.js").then(({ InlineEngine }) => {
+    this.#loading ??= import("./inline-engine.ts").then(({ InlineEngine }) => {
       const { path, clock, readCache, results } = this.#deps;
       this.#engine = new InlineEngine(path, clock, readCache, results);
       return this.#engine;

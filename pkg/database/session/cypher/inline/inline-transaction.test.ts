@@ -4,10 +4,10 @@ import {
   allRows,
   openQueryFixture,
   type QueryFixture,
-} from "../../../../../test/support/query-fixture.js";
-import { byteBudget, type Position } from "../../../../base/index.js";
-import { systemTimers } from "../../../../runtime/node/index.js";
-import { InlineRunner } from "./inline-runner.js";
+} from "../../../../../test/support/query-fixture.ts";
+import { byteBudget, type Position } from "../../../../base/index.ts";
+import { systemTimers } from "../../../../runtime/node/index.ts";
+import { InlineRunner } from "./inline-runner.ts";
 
 const FORMAT = { kind: "json", jsonFormat: "readable" } as const;
 const READ = "MATCH (n:Item {k: $k}) RETURN n.v";

@@ -1,6 +1,6 @@
-import { type Awaitable, invariant, type Position } from "../../../../base/index.js";
-import { TransactionError } from "../../../txn/index.js";
-import { INLINE_LIMITS } from "../../inline/limits.js";
+import { type Awaitable, invariant, type Position } from "../../../../base/index.ts";
+import { TransactionError } from "../../../txn/index.ts";
+import { INLINE_LIMITS } from "../../inline/limits.ts";
 import type {
   Answer,
   Batch,
@@ -11,11 +11,11 @@ import type {
   Shown,
   StatementHost,
   TransactionStart,
-} from "../protocol.js";
-import type { Statement } from "../statement-run.js";
-import { takeTurn } from "./candidates.js";
-import type { InlineState } from "./inline-engine.js";
-import type { InlineRunner } from "./inline-runner.js";
+} from "../protocol.ts";
+import type { Statement } from "../statement-run.ts";
+import { takeTurn } from "./candidates.ts";
+import type { InlineState } from "./inline-engine.ts";
+import type { InlineRunner } from "./inline-runner.ts";
 
 export interface InlineTransactionDeps {
   readonly host: QueryHost;

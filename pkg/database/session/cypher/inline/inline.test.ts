@@ -1,9 +1,9 @@
 import { afterEach, beforeEach, describe, expect, it, vi } from "vitest";
-import { openQueryFixture, type QueryFixture } from "../../../../../test/support/query-fixture.js";
-import { byteBudget, type LogIndex, type Position } from "../../../../base/index.js";
-import { systemTimers } from "../../../../runtime/node/index.js";
-import type { Operation } from "../../../../storage/index.js";
-import { InlineRunner } from "./inline-runner.js";
+import { openQueryFixture, type QueryFixture } from "../../../../../test/support/query-fixture.ts";
+import { byteBudget, type LogIndex, type Position } from "../../../../base/index.ts";
+import { systemTimers } from "../../../../runtime/node/index.ts";
+import type { Operation } from "../../../../storage/index.ts";
+import { InlineRunner } from "./inline-runner.ts";
 
 const READ = "MATCH (n:Item {k: $k}) RETURN n.v";
 const ADD = "MATCH (n:Item {k: $k}) SET n.v = n.v + 1 RETURN n.v";

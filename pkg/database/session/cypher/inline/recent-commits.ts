@@ -1,6 +1,6 @@
-import { NO_POSITION, type Position } from "../../../../base/index.js";
-import type { Operation } from "../../../../storage/index.js";
-import { graphFootprint } from "../../../txn/index.js";
+import { NO_POSITION, type Position } from "../../../../base/index.ts";
+import type { Operation } from "../../../../storage/index.ts";
+import { graphFootprint } from "../../../txn/index.ts";
 
 /** The footprint of a larger commit costs more than the read barrier that it could save. */
 const OPERATIONS_MAX = 16;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { name, TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
-import type { HaEffect } from "../effects.js";
+import { name, TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
+import type { HaEffect } from "../effects.ts";
 
 const LONG = 100;
 const FLAGS = [

@@ -1,26 +1,26 @@
-import { formatList, type NodeId, type Term } from "../../../../base/index.js";
-import { sh } from "../../../../base/shell.js";
-import { diskPressureReason } from "../../../core/disk-conditions.js";
-import { takeoverDelayMs } from "../../../core/takeover.js";
-import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.js";
-import { lastPosition } from "../../../progress/index.js";
-import type { Promote } from "../../messages.js";
-import type { HaInput } from "../effects.js";
-import { sendHeartbeat } from "../heartbeats.js";
-import { noStandbyRefusal } from "../no-standby.js";
-import type { Turn } from "../turn.js";
+import { formatList, type NodeId, type Term } from "../../../../base/index.ts";
+import { sh } from "../../../../base/shell.ts";
+import { diskPressureReason } from "../../../core/disk-conditions.ts";
+import { takeoverDelayMs } from "../../../core/takeover.ts";
+import { leadershipOf, note, refuse, send, setLead } from "../../../core/turn.ts";
+import { lastPosition } from "../../../progress/index.ts";
+import type { Promote } from "../../messages.ts";
+import type { HaInput } from "../effects.ts";
+import { sendHeartbeat } from "../heartbeats.ts";
+import { noStandbyRefusal } from "../no-standby.ts";
+import type { Turn } from "../turn.ts";
 import {
   definitelyInSync,
   hasArbiter,
   hasAuthority,
   isArbiterUnreachable,
   possiblyInSync,
-} from "./authority.js";
-import { renewLease } from "./lease.js";
-import { AUTOMATIC, startPromotion } from "./promotion.js";
-import { ARBITER_UNREACHABLE, isAutomatic, isReady } from "./promotion-reason.js";
-import { releaseLease, stepDown } from "./roles.js";
-import { isReplicating } from "./standby-contact.js";
+} from "./authority.ts";
+import { renewLease } from "./lease.ts";
+import { AUTOMATIC, startPromotion } from "./promotion.ts";
+import { ARBITER_UNREACHABLE, isAutomatic, isReady } from "./promotion-reason.ts";
+import { releaseLease, stepDown } from "./roles.ts";
+import { isReplicating } from "./standby-contact.ts";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

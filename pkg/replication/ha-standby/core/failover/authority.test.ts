@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
-import type { Rules } from "../rules.js";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
+import type { Rules } from "../rules.ts";
 
 const LEASE = TICKS.ttlTicks - TICKS.driftTicks;
 

@@ -1,7 +1,7 @@
-import type { NodeId } from "../../../../base/index.js";
-import { note, setLead } from "../../../core/turn.js";
-import type { StandbyProgress } from "../state.js";
-import type { Turn } from "../turn.js";
+import type { NodeId } from "../../../../base/index.ts";
+import { note, setLead } from "../../../core/turn.ts";
+import type { StandbyProgress } from "../state.ts";
+import type { Turn } from "../turn.ts";
 
 const NEVER = Number.NEGATIVE_INFINITY;
 

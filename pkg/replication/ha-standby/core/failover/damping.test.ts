@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
 
 const DAMPING = 300;
 const OTHER = { a: "b", b: "a" } as const;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { at, inEpoch, name, TestCluster } from "../../../../../test/support/cores/ha-standby.js";
-import type { HaMessage } from "../../messages.js";
+import { at, inEpoch, name, TestCluster } from "../../../../../test/support/cores/ha-standby.ts";
+import type { HaMessage } from "../../messages.ts";
 
 const fence = (epoch: number, candidate: string): HaMessage => ({
   kind: "fence",

@@ -1,11 +1,11 @@
-import { formatList, NO_POSITION, type NodeId } from "../../../../base/index.js";
-import { note, send } from "../../../core/turn.js";
-import { lastPosition } from "../../../progress/index.js";
-import type { Fence, PositionQuery } from "../../messages.js";
-import { promiseTicks } from "../options.js";
-import type { PromotionAttempt, PromotionReason } from "../state.js";
-import { durablePosition, setEpoch, type Turn } from "../turn.js";
-import { holdsLease, possiblyInSync } from "./authority.js";
+import { formatList, NO_POSITION, type NodeId } from "../../../../base/index.ts";
+import { note, send } from "../../../core/turn.ts";
+import { lastPosition } from "../../../progress/index.ts";
+import type { Fence, PositionQuery } from "../../messages.ts";
+import { promiseTicks } from "../options.ts";
+import type { PromotionAttempt, PromotionReason } from "../state.ts";
+import { durablePosition, setEpoch, type Turn } from "../turn.ts";
+import { holdsLease, possiblyInSync } from "./authority.ts";
 import {
   basisOf,
   type Decision,
@@ -15,14 +15,14 @@ import {
   findNewerLog,
   proceed,
   WAIT,
-} from "./promotion-reason.js";
+} from "./promotion-reason.ts";
 import {
   abortPromotion,
   promoteWithoutDelay,
   releaseLease,
   stepDown,
   stepDownToReclaim,
-} from "./roles.js";
+} from "./roles.ts";
 
 /**
  * HA-3: handles a fence request, in which a candidate for primary asks this node to reject all

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster } from "../../../../../test/support/cores/ha-standby.js";
+import { TestCluster } from "../../../../../test/support/cores/ha-standby.ts";
 
 /** The kinds of the entries with which `b` opens its epoch. */
 function opening(cluster: TestCluster): readonly string[] {

@@ -1,6 +1,6 @@
-import type { EntryKind } from "../../../ports/index.js";
-import type { PromotionAttempt } from "../state.js";
-import type { Turn } from "../turn.js";
+import type { EntryKind } from "../../../ports/index.ts";
+import type { PromotionAttempt } from "../state.ts";
+import type { Turn } from "../turn.ts";
 
 interface OwnEntry {
   readonly kind: EntryKind;

@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
-import type { Rules } from "../rules.js";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
+import type { Rules } from "../rules.ts";
 
 /** `b` was down while `a` wrote. It is back and responds, but receives no entries. */
 function returnsWithoutEntries(rules: Partial<Rules> = {}): TestCluster {

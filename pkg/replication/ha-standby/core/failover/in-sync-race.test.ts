@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import { name, TestCluster } from "../../../../../test/support/cores/ha-standby.js";
-import type { Rules } from "../rules.js";
+import { name, TestCluster } from "../../../../../test/support/cores/ha-standby.ts";
+import type { Rules } from "../rules.ts";
 
 const LONG = 100;
 const leads = (cluster: TestCluster, id: string) => () => cluster.view(id).isLeader;

@@ -1,11 +1,11 @@
 import { describe, expect, it } from "vitest";
-import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
-import { type NodeId, type Position, toLogIndex, toTerm } from "../../../../base/index.js";
-import type { HaInput } from "../effects.js";
-import { DEFAULT_HA_LIMITS, DEFAULT_HA_TICKS, type HaOptions, type SyncMode } from "../options.js";
-import type { Rules } from "../rules.js";
-import type { HaState } from "../state.js";
-import { createHaCore } from "../step.js";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
+import { type NodeId, type Position, toLogIndex, toTerm } from "../../../../base/index.ts";
+import type { HaInput } from "../effects.ts";
+import { DEFAULT_HA_LIMITS, DEFAULT_HA_TICKS, type HaOptions, type SyncMode } from "../options.ts";
+import type { Rules } from "../rules.ts";
+import type { HaState } from "../state.ts";
+import { createHaCore } from "../step.ts";
 
 const own = "a" as NodeId;
 const NOTHING: Position = { index: toLogIndex(0), term: toTerm(0) };

@@ -1,11 +1,11 @@
-import type { NodeId } from "../../../../base/index.js";
-import { leadershipOf, note, setLead } from "../../../core/turn.js";
-import { advanceCommit } from "../commit.js";
-import { sendHeartbeat } from "../heartbeats.js";
-import { requestArbiter, type Turn } from "../turn.js";
-import { coversEarlierEpochs, peersOf } from "./authority.js";
-import { stepDown } from "./roles.js";
-import { isReplicating, lastReplicatedAt, mayDrop } from "./standby-contact.js";
+import type { NodeId } from "../../../../base/index.ts";
+import { leadershipOf, note, setLead } from "../../../core/turn.ts";
+import { advanceCommit } from "../commit.ts";
+import { sendHeartbeat } from "../heartbeats.ts";
+import { requestArbiter, type Turn } from "../turn.ts";
+import { coversEarlierEpochs, peersOf } from "./authority.ts";
+import { stepDown } from "./roles.ts";
+import { isReplicating, lastReplicatedAt, mayDrop } from "./standby-contact.ts";
 
 /**
  * Maximum number of updates to the in-sync set whose outcome is unknown. Beyond this limit the

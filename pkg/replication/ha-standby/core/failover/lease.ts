@@ -1,12 +1,12 @@
-import type { NodeId, Term } from "../../../../base/index.js";
-import { leadershipOf, note, setLead } from "../../../core/turn.js";
-import type { LeaseRecord } from "../../../ports/index.js";
-import { advanceCommit, releaseDeferredAcks } from "../commit.js";
-import type { ArbiterOutcome } from "../effects.js";
-import { requestArbiter, type Turn } from "../turn.js";
-import { hasAuthority, holdsLease } from "./authority.js";
-import { adoptInSyncSet } from "./in-sync.js";
-import { stepDown, stepDownToReclaim } from "./roles.js";
+import type { NodeId, Term } from "../../../../base/index.ts";
+import { leadershipOf, note, setLead } from "../../../core/turn.ts";
+import type { LeaseRecord } from "../../../ports/index.ts";
+import { advanceCommit, releaseDeferredAcks } from "../commit.ts";
+import type { ArbiterOutcome } from "../effects.ts";
+import { requestArbiter, type Turn } from "../turn.ts";
+import { hasAuthority, holdsLease } from "./authority.ts";
+import { adoptInSyncSet } from "./in-sync.ts";
+import { stepDown, stepDownToReclaim } from "./roles.ts";
 
 /**
  * HA-4: renews the primary's lease well before it expires, and times out pending requests to the

@@ -1,13 +1,13 @@
-import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.js";
-import { sh } from "../../../../base/shell.js";
-import { PROBLEM_KINDS } from "../../../catalogue.js";
-import type { LeaseRecord } from "../../../ports/index.js";
-import { byCommand, type Diagnosis, type Remedy } from "../../../problem.js";
-import { lastPosition } from "../../../progress/index.js";
-import type { PromotionAttempt, PromotionReason } from "../state.js";
-import type { Turn } from "../turn.js";
-import { needsOperator } from "./authority.js";
-import { hasIntactMember, rolledBackPrimary } from "./rolled-back.js";
+import { formatList, type NodeId, type Position, type Term } from "../../../../base/index.ts";
+import { sh } from "../../../../base/shell.ts";
+import { PROBLEM_KINDS } from "../../../catalogue.ts";
+import type { LeaseRecord } from "../../../ports/index.ts";
+import { byCommand, type Diagnosis, type Remedy } from "../../../problem.ts";
+import { lastPosition } from "../../../progress/index.ts";
+import type { PromotionAttempt, PromotionReason } from "../state.ts";
+import type { Turn } from "../turn.ts";
+import { needsOperator } from "./authority.ts";
+import { hasIntactMember, rolledBackPrimary } from "./rolled-back.ts";
 
 /** The next action of a promotion attempt. */
 export type Decision =

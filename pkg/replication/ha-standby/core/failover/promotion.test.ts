@@ -1,7 +1,7 @@
 import { describe, expect, it } from "vitest";
-import { inEpoch, name, TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
-import type { HaMessage } from "../../messages.js";
-import type { Rules } from "../rules.js";
+import { inEpoch, name, TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
+import type { HaMessage } from "../../messages.ts";
+import type { Rules } from "../rules.ts";
 
 const LONG = 100;
 const leads = (cluster: TestCluster, id: string) => () => cluster.view(id).isLeader;

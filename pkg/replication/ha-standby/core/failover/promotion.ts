@@ -1,12 +1,12 @@
-import type { NodeId, Term } from "../../../../base/index.js";
-import { note, send } from "../../../core/turn.js";
-import type { LeaseResponse } from "../../../ports/index.js";
-import type { FenceResponse, PositionAnswer } from "../../messages.js";
-import type { ArbiterOutcome } from "../effects.js";
-import type { PromotionAttempt, PromotionReason } from "../state.js";
-import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.js";
-import { decideAfterFencing } from "./fencing.js";
-import { isSameSet } from "./lease.js";
+import type { NodeId, Term } from "../../../../base/index.ts";
+import { note, send } from "../../../core/turn.ts";
+import type { LeaseResponse } from "../../../ports/index.ts";
+import type { FenceResponse, PositionAnswer } from "../../messages.ts";
+import type { ArbiterOutcome } from "../effects.ts";
+import type { PromotionAttempt, PromotionReason } from "../state.ts";
+import { nextRequestId, requestArbiter, setEpoch, type Turn } from "../turn.ts";
+import { decideAfterFencing } from "./fencing.ts";
+import { isSameSet } from "./lease.ts";
 import {
   ARBITER_UNREACHABLE,
   arbiterRefusal,
@@ -15,8 +15,8 @@ import {
   type Failure,
   findNewerLog,
   isRecordLost,
-} from "./promotion-reason.js";
-import { abortPromotion, becomePrimary, releaseLease } from "./roles.js";
+} from "./promotion-reason.ts";
+import { abortPromotion, becomePrimary, releaseLease } from "./roles.ts";
 
 type PromotionOptions = Pick<PromotionAttempt, "ticket" | "force" | "othersStopped">;
 export const AUTOMATIC: PromotionOptions = { ticket: null, force: false, othersStopped: false };

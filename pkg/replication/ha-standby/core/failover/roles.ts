@@ -1,14 +1,14 @@
-import type { LogIndex, NodeId, Term } from "../../../../base/index.js";
-import { appendOwn } from "../../../core/log.js";
-import { inSeconds, leadershipOf, note, refuse } from "../../../core/turn.js";
-import type { LeaseRecord } from "../../../ports/index.js";
-import { advanceCommit, applyCommitted, failPendingRequests } from "../commit.js";
-import { broadcastHeartbeat } from "../heartbeats.js";
-import { newStandbyProgress } from "../standby-progress.js";
-import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "../state.js";
-import { requestArbiter, setEpoch, type Turn } from "../turn.js";
-import { openingEntries } from "./fork.js";
-import { rolledBackPrimary } from "./rolled-back.js";
+import type { LogIndex, NodeId, Term } from "../../../../base/index.ts";
+import { appendOwn } from "../../../core/log.ts";
+import { inSeconds, leadershipOf, note, refuse } from "../../../core/turn.ts";
+import type { LeaseRecord } from "../../../ports/index.ts";
+import { advanceCommit, applyCommitted, failPendingRequests } from "../commit.ts";
+import { broadcastHeartbeat } from "../heartbeats.ts";
+import { newStandbyProgress } from "../standby-progress.ts";
+import type { FollowedPrimary, PrimaryState, PromotionAttempt } from "../state.ts";
+import { requestArbiter, setEpoch, type Turn } from "../turn.ts";
+import { openingEntries } from "./fork.ts";
+import { rolledBackPrimary } from "./rolled-back.ts";
 
 const DAMPING_STEPS_MAX = 4;
 /** To join the in-sync set takes an exchange with the standby, and then one with the arbiter. */

@@ -1,5 +1,5 @@
 import { describe, expect, it } from "vitest";
-import { name, TestCluster } from "../../../../../test/support/cores/ha-standby.js";
+import { name, TestCluster } from "../../../../../test/support/cores/ha-standby.ts";
 
 const LONG = 200;
 

@@ -1,8 +1,8 @@
-import { beginsHistory, type NodeId, type Term } from "../../../../base/index.js";
-import type { LeaseRecord } from "../../../ports/index.js";
-import { lastPosition } from "../../../progress/index.js";
-import type { PromotionAttempt } from "../state.js";
-import type { Turn } from "../turn.js";
+import { beginsHistory, type NodeId, type Term } from "../../../../base/index.ts";
+import type { LeaseRecord } from "../../../ports/index.ts";
+import { lastPosition } from "../../../progress/index.ts";
+import type { PromotionAttempt } from "../state.ts";
+import type { Turn } from "../turn.ts";
 
 /**
  * HA-42: whether the disk of a node that took part in the epoch of `record` is empty or older than

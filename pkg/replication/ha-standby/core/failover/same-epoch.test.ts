@@ -1,6 +1,6 @@
 import { describe, expect, it } from "vitest";
-import type { RequestOutcome } from "../../../../../test/support/cores/arbiter.js";
-import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.js";
+import type { RequestOutcome } from "../../../../../test/support/cores/arbiter.ts";
+import { TestCluster, TICKS } from "../../../../../test/support/cores/ha-standby.ts";
 
 /** One tick starts the promotion attempt; the others are heartbeats that align the standby. */
 const RECOVERY_TICKS_MAX = 2 * TICKS.heartbeatTicks;

@@ -1,6 +1,6 @@
-import type { NodeId } from "../../../../base/index.js";
-import type { StandbyProgress } from "../state.js";
-import type { Turn } from "../turn.js";
+import type { NodeId } from "../../../../base/index.ts";
+import type { StandbyProgress } from "../state.ts";
+import type { Turn } from "../turn.ts";
 
 interface Contact {
   readonly peer: StandbyProgress;

@@ -5,10 +5,10 @@ import {
   name,
   TestCluster,
   TICKS,
-} from "../../../../../test/support/cores/ha-standby.js";
-import type { HaMessage } from "../../messages.js";
-import type { HaInput } from "../effects.js";
-import { STAGES, type Stage } from "./stage.js";
+} from "../../../../../test/support/cores/ha-standby.ts";
+import type { HaMessage } from "../../messages.ts";
+import type { HaInput } from "../effects.ts";
+import { STAGES, type Stage } from "./stage.ts";
 
 /** For each stage, builds a pair whose node `b` is in that stage. */
 const REACHED: Record<Stage, () => TestCluster> = {

@@ -6,9 +6,9 @@ import {
   name,
   TestCluster,
   TICKS,
-} from "../../../../../test/support/cores/ha-standby.js";
-import type { HaEffect } from "../effects.js";
-import { DEFAULT_HA_LIMITS } from "../options.js";
+} from "../../../../../test/support/cores/ha-standby.ts";
+import type { HaEffect } from "../effects.ts";
+import { DEFAULT_HA_LIMITS } from "../options.ts";
 
 /** `b` leads epoch 3 on top of entries of epoch 1; `a` restarts with its old disk. */
 function comesBack(primary: Disk, returning: Disk, completesEffects = true): TestCluster {

@@ -1,13 +1,13 @@
-import type { LogIndex, Position } from "../../../../base/index.js";
-import { truncateLog } from "../../../core/log.js";
-import { note } from "../../../core/turn.js";
-import { compacted, type LogTerms, lastPosition, termAt } from "../../../progress/index.js";
-import type { EpochTable } from "../../messages.js";
-import { applyCommitted, setCommit } from "../commit.js";
-import type { HaInput } from "../effects.js";
-import { commonIndex } from "../epoch-table.js";
-import { nextRequestId, type Turn } from "../turn.js";
-import { acknowledge, followCommit } from "./reported-positions.js";
+import type { LogIndex, Position } from "../../../../base/index.ts";
+import { truncateLog } from "../../../core/log.ts";
+import { note } from "../../../core/turn.ts";
+import { compacted, type LogTerms, lastPosition, termAt } from "../../../progress/index.ts";
+import type { EpochTable } from "../../messages.ts";
+import { applyCommitted, setCommit } from "../commit.ts";
+import type { HaInput } from "../effects.ts";
+import { commonIndex } from "../epoch-table.ts";
+import { nextRequestId, type Turn } from "../turn.ts";
+import { acknowledge, followCommit } from "./reported-positions.ts";
 
 type Of<Kind extends HaInput["kind"]> = Extract<HaInput, { kind: Kind }>;
 

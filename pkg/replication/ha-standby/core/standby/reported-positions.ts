@@ -1,7 +1,7 @@
-import type { LogIndex, NodeId } from "../../../../base/index.js";
-import { send } from "../../../core/turn.js";
-import { setCommit } from "../commit.js";
-import type { Turn } from "../turn.js";
+import type { LogIndex, NodeId } from "../../../../base/index.ts";
+import { send } from "../../../core/turn.ts";
+import { setCommit } from "../commit.ts";
+import type { Turn } from "../turn.ts";
 
 /**
  * HA-12: returns the received and durable indexes to report to `to`. Both are 0 unless this log was

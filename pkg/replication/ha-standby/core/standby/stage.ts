@@ -1,5 +1,5 @@
-import type { HaState } from "../state.js";
-import type { CoreDeps } from "../turn.js";
+import type { HaState } from "../state.ts";
+import type { CoreDeps } from "../turn.ts";
 
 /** The life cycle of a standby. The stage is derived from the state and never stored. */
 export const STAGES = [

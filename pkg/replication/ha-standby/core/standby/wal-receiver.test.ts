@@ -5,10 +5,10 @@ import {
   name,
   TestCluster,
   TICKS,
-} from "../../../../../test/support/cores/ha-standby.js";
-import type { Entry } from "../../../ports/index.js";
-import type { HaMessage } from "../../messages.js";
-import type { Rules } from "../rules.js";
+} from "../../../../../test/support/cores/ha-standby.ts";
+import type { Entry } from "../../../ports/index.ts";
+import type { HaMessage } from "../../messages.ts";
+import type { Rules } from "../rules.ts";
 
 /** A standby that is caught up with its primary. The primary sends nothing further on its own. */
 function follower(rules: Partial<Rules> = {}): TestCluster {

@@ -1,16 +1,16 @@
-import type { LogIndex, NodeId, Term } from "../../../../base/index.js";
-import { diskPressureReason } from "../../../core/disk-conditions.js";
-import { appendEntries } from "../../../core/log.js";
-import { note, send } from "../../../core/turn.js";
-import type { Entry } from "../../../ports/index.js";
-import { termAt } from "../../../progress/index.js";
-import type { HaHeartbeat, WalBatch } from "../../messages.js";
-import { abortPromotion, followPrimary } from "../failover/roles.js";
-import { promiseTicks } from "../options.js";
-import type { FollowedPrimary, HaState } from "../state.js";
-import { setEpoch, type Turn } from "../turn.js";
-import { onEpochTable } from "./rejoin.js";
-import { acknowledge, followCommit, reportedPositions } from "./reported-positions.js";
+import type { LogIndex, NodeId, Term } from "../../../../base/index.ts";
+import { diskPressureReason } from "../../../core/disk-conditions.ts";
+import { appendEntries } from "../../../core/log.ts";
+import { note, send } from "../../../core/turn.ts";
+import type { Entry } from "../../../ports/index.ts";
+import { termAt } from "../../../progress/index.ts";
+import type { HaHeartbeat, WalBatch } from "../../messages.ts";
+import { abortPromotion, followPrimary } from "../failover/roles.ts";
+import { promiseTicks } from "../options.ts";
+import type { FollowedPrimary, HaState } from "../state.ts";
+import { setEpoch, type Turn } from "../turn.ts";
+import { onEpochTable } from "./rejoin.ts";
+import { acknowledge, followCommit, reportedPositions } from "./reported-positions.ts";
 
 /**
  * HA-3: follows the sender as primary if its epoch is newer, or if it has the current epoch and

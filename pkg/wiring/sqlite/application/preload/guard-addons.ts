@@ -1,5 +1,5 @@
-import { originOfAddon } from "./driver-packages.js";
-import { substituteLibsql, substitutes } from "./substitute-drivers.js";
+import { originOfAddon } from "./driver-packages.ts";
+import { substituteLibsql, substitutes } from "./substitute-drivers.ts";
 
 type Constructor = new (...args: unknown[]) => object;
 

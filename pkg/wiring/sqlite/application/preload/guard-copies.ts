@@ -4,9 +4,9 @@ import fs from "node:fs";
 import { syncBuiltinESMExports } from "node:module";
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { isOwnThread } from "../../../../runtime/node/threads.js";
-import { nextTick } from "../../../../runtime/node/time.js";
-import { substitutes } from "./substitute-drivers.js";
+import { isOwnThread } from "../../../../runtime/node/threads.ts";
+import { nextTick } from "../../../../runtime/node/time.ts";
+import { substitutes } from "./substitute-drivers.ts";
 
 type Call = (...args: unknown[]) => unknown;
 

@@ -1,7 +1,7 @@
-import { PathRules } from "../../../../files/path-rules.js";
-import { POLICY_VARIABLE, type WritePolicy } from "../../../../files/unlisted/record.js";
-import { writeStandardError } from "../../../../runtime/node/host-process.js";
-import { refusalOfScript } from "../../entry-script.js";
+import { PathRules } from "../../../../files/path-rules.ts";
+import { POLICY_VARIABLE, type WritePolicy } from "../../../../files/unlisted/record.ts";
+import { writeStandardError } from "../../../../runtime/node/host-process.ts";
+import { refusalOfScript } from "../../entry-script.ts";
 
 /** Programs that only start the application. */
 const STARTER =

@@ -1,7 +1,7 @@
 import { existsSync } from "node:fs";
-import { supervisedNode } from "../../client-variables.js";
-import { fromStartDirectory } from "../../start-directory.js";
-import { substitutes } from "./substitute-drivers.js";
+import { supervisedNode } from "../../client-variables.ts";
+import { fromStartDirectory } from "../../start-directory.ts";
+import { substitutes } from "./substitute-drivers.ts";
 
 /**
  * An application tests whether its file exists before it opens it, and otherwise takes itself for a

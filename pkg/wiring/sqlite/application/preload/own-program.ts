@@ -1,6 +1,6 @@
 import path from "node:path";
 import { fileURLToPath } from "node:url";
-import { canonicalPath } from "../../../../runtime/node/canonical-path.js";
+import { canonicalPath } from "../../../../runtime/node/canonical-path.ts";
 
 /** Whether this process runs `nornicd`, `nornicctl`, `nornic-replication` or one of their children. */
 export function isOwnProgram(): boolean {

@@ -1,8 +1,8 @@
 import { subscribe } from "node:diagnostics_channel";
 import type { Server } from "node:net";
-import { startNodeOnRequest } from "../../main-thread-node.js";
-import { substitutes } from "./substitute-drivers.js";
-import { recordListening } from "./unopened-file.js";
+import { startNodeOnRequest } from "../../main-thread-node.ts";
+import { substitutes } from "./substitute-drivers.ts";
+import { recordListening } from "./unopened-file.ts";
 
 /**
  * Starts the node when the process first listens on a port, or when a worker thread needs it. A

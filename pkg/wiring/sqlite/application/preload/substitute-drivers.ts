@@ -1,7 +1,7 @@
 import Module, { createRequire } from "node:module";
-import { isOwnThread } from "../../../../runtime/node/threads.js";
-import { driverOf } from "./driver-packages.js";
-import type * as Substitutes from "./substitutes.js";
+import { isOwnThread } from "../../../../runtime/node/threads.ts";
+import { driverOf } from "./driver-packages.ts";
+import type * as Substitutes from "./substitutes.ts";
 
 const load = createRequire(import.meta.url);
 

@@ -1,11 +1,11 @@
 import { syncBuiltinESMExports } from "node:module";
-import { guardBuiltIn } from "../../../../files/unlisted/guard-drivers.js";
+import { guardBuiltIn } from "../../../../files/unlisted/guard-drivers.ts";
 import {
   type NodeSqlite,
   nodeSqliteExports,
   type Replicator,
-} from "../../../../sqlite/drivers/node-sqlite/facade.js";
-import { substitutes } from "./substitute-drivers.js";
+} from "../../../../sqlite/drivers/node-sqlite/facade.ts";
+import { substitutes } from "./substitute-drivers.ts";
 
 /** Replaces the exports of the built-in module, for `require`, `import` and `getBuiltinModule`. */
 export function substituteNodeSqlite(): void {

@@ -1,15 +1,15 @@
 /** What the preload puts in place of an application's own drivers. */
 
-import { betterSqlite3Module } from "../../../../sqlite/drivers/better-sqlite3/module.js";
-import { type LibsqlAddon, libsqlAddon } from "../../../../sqlite/drivers/libsql/addon.js";
-import type { NodeSqlite, Replicator } from "../../../../sqlite/drivers/node-sqlite/facade.js";
-import { nodeSqliteReplicator } from "../../../../sqlite/drivers/node-sqlite/module.js";
-import { sqlite3Module } from "../../../../sqlite/drivers/sqlite3/module.js";
-import { nodeOf } from "../process-node.js";
-import { recordDriver } from "./unopened-file.js";
+import { betterSqlite3Module } from "../../../../sqlite/drivers/better-sqlite3/module.ts";
+import { type LibsqlAddon, libsqlAddon } from "../../../../sqlite/drivers/libsql/addon.ts";
+import type { NodeSqlite, Replicator } from "../../../../sqlite/drivers/node-sqlite/facade.ts";
+import { nodeSqliteReplicator } from "../../../../sqlite/drivers/node-sqlite/module.ts";
+import { sqlite3Module } from "../../../../sqlite/drivers/sqlite3/module.ts";
+import { nodeOf } from "../process-node.ts";
+import { recordDriver } from "./unopened-file.ts";
 
-export { createFileOfDatabase, refusalOfCopy, refuseIfReplicated } from "../plain-path.js";
-export { startEarly } from "../process-node.js";
+export { createFileOfDatabase, refusalOfCopy, refuseIfReplicated } from "../plain-path.ts";
+export { startEarly } from "../process-node.ts";
 
 export function forBetterSqlite3(real: Parameters<typeof betterSqlite3Module>[1]): unknown {
   recordDriver();

@@ -10,10 +10,10 @@ import {
   afterIfRunning,
   processStartMs,
   writeStandardError,
-} from "../../../../runtime/node/host-process.js";
-import { supervisedNode } from "../../client-variables.js";
-import { RECORD_VARIABLE, recordFact } from "../../instance-record.js";
-import { fromStartDirectory } from "../../start-directory.js";
+} from "../../../../runtime/node/host-process.ts";
+import { supervisedNode } from "../../client-variables.ts";
+import { RECORD_VARIABLE, recordFact } from "../../instance-record.ts";
+import { fromStartDirectory } from "../../start-directory.ts";
 
 const WAIT_MS = 30_000;
 const LISTED_FILES_MAX = 5;
