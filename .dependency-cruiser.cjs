@@ -69,7 +69,7 @@ module.exports = {
     {
       name: "nothing-imports-cmd",
       severity: "error",
-      from: { pathNot: "^(cmd|test)/" },
+      from: { pathNot: "^(cmd|test|tools)/" },
       to: { path: "^cmd/" },
     },
     {

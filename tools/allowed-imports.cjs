@@ -117,5 +117,5 @@ module.exports = {
   examples: "api",
   // `.dependency-cruiser.cjs` narrows this to the files that work in a browser.
   console: "database/transfer",
-  tools: "",
+  tools: "cmd/testing/launcher",
 };

@@ -1,25 +1,19 @@
 import { isActiveActive } from "../../pkg/config/config.ts";
-import {
-  type Config,
-  isWildcard,
-  type LoadedConfig,
-  renderProblems,
-} from "../../pkg/config/index.ts";
-import { recordStartFailure } from "../../pkg/data-dir/start-failure.ts";
+import type { Config, LoadedConfig } from "../../pkg/config/index.ts";
 import type { RunningServer } from "../../pkg/database/server/index.ts";
-import { ReplicationError } from "../../pkg/replication/errors.ts";
 import type { Logger } from "../../pkg/runtime/index.ts";
 import { paceCollector } from "../../pkg/runtime/node/collector-pace.ts";
 import { pinoLogger, prettyFormat } from "../../pkg/runtime/node/logger.ts";
 import { processMemoryPlan } from "../../pkg/runtime/node/process-memory.ts";
 import { GARBAGE_PERCENT, tuneV8 } from "../../pkg/runtime/node/thread-limits.ts";
-import { systemClock, systemTimers } from "../../pkg/runtime/node/time.ts";
-import { ConfigFileCheck } from "../../pkg/wiring/settings/config-file-check.ts";
-import { secretDigests } from "../../pkg/wiring/settings/secret-files.ts";
-import { withFilesChecked } from "../check-files.ts";
 import { EXIT } from "../exit-codes.ts";
-import { ConfigReloader } from "./config-reloader.ts";
-import { describeError } from "./describe-error.ts";
+import {
+  checkedForStart,
+  consoleUrlOf,
+  listeningLine,
+  type OpenServer,
+  runServer,
+} from "./run-server.ts";
 
 /** Timeout for a graceful shutdown. A supervisor would kill the process soon after. */
 const SHUTDOWN_TIMEOUT_MS = 10_000;
@@ -29,9 +23,9 @@ const SHUTDOWN_TIMEOUT_MS = 10_000;
  * by a dependency cannot keep the process alive.
  * @param load reads the current settings; called again for each reload
  */
-export async function serve(load: () => LoadedConfig, open = start): Promise<never> {
+export async function serve(load: () => LoadedConfig, open: OpenServer = start): Promise<never> {
   const started = checkedForStart(load());
-  const { config, origins, warnings } = started;
+  const { config, origins } = started;
   const isInteractive = process.stderr.isTTY && origins.get("log.format")?.source === "default";
   const format = isInteractive ? "pretty" : config.log.format;
   const { logger, setLevel } = pinoLogger({
@@ -41,118 +35,27 @@ export async function serve(load: () => LoadedConfig, open = start): Promise<nev
   exitOnUncaughtError(logger);
   // A closed stdout pipe must not kill the server.
   process.stdout.on("error", () => {});
-  for (const warning of warnings)
-    logger.log("warn", "configuration_doubtful", renderProblems([warning]));
   const signalled = onceSignalled(logger);
   process.on("SIGHUP", () => {}); // the default action would terminate the process
-  const files = {
-    digests: secretDigests(config),
-    configFile: new ConfigFileCheck(config, systemClock),
-  };
-  const stopping = new AbortController();
-  void signalled.then(() => stopping.abort(new ReplicationError("SHUTTING_DOWN", "signalled")));
   paceCollector(GARBAGE_PERCENT, () => processMemoryPlan()?.budgetBytes ?? Infinity);
-  const server = await open(started, logger, stopping.signal).catch((error: unknown) =>
-    reportFailedStart(error, config, logger),
-  );
-  if (typeof server === "number") process.exit(server);
-  tuneV8(isActiveActive(config));
-  const reloader = new ConfigReloader({
-    load: () => withFilesChecked(load()),
-    started,
-    ...files,
-    timers: systemTimers,
-    logger,
-    apply: async (next) => {
-      await server.reload(next);
-      setLevel(next.log.level);
-    },
-    reloadTokens: (current) => server.reloadTokens(current),
-  });
-  server.reportProblems?.(() => reloader.problems());
-  process.on("SIGHUP", () => void reloader.reload());
-  logServing(server, config, logger);
-  // Print the readiness line last, so that the startup log is complete when a launcher reads it.
-  process.stdout.write(
-    process.stdout.isTTY ? banner(server, config) : listeningLine(server, config),
-  );
-  const failure = await Promise.race([signalled.then(() => undefined), server.failed]);
-  reloader.close();
-  const forced = setTimeout(() => {
-    logger.log(
-      "error",
-      "stop_forced",
-      `Shutdown timed out after ${SHUTDOWN_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`,
-    );
-    process.exit(EXIT.internal);
-  }, SHUTDOWN_TIMEOUT_MS);
-  try {
-    await server.close();
-  } catch (error) {
-    logger.log("error", "stop_failed", describeError(error));
-    process.exit(failure === undefined ? EXIT.failed : EXIT.internal);
-  } finally {
-    clearTimeout(forced);
-  }
-  logger.log("info", "stopped", "Stopped; all writes are on disk");
-  process.exit(failure === undefined ? EXIT.ok : EXIT.internal);
+  const onServing = (server: RunningServer, reload: () => void): void => {
+    tuneV8(isActiveActive(config));
+    process.on("SIGHUP", reload);
+    const { stdout } = process;
+    stdout.write(stdout.isTTY ? banner(server, config) : listeningLine(server, config));
+  };
+  const onStopping = (): void => void setTimeout(forceExit, SHUTDOWN_TIMEOUT_MS, logger);
+  const deps = { load, open, logger, setLevel, signalled, onServing, onStopping };
+  process.exit(await runServer(started, deps));
 }
 
-/** @returns the exit code */
-function reportFailedStart(error: unknown, config: Config, logger: Logger): number {
-  if (error instanceof ReplicationError && error.code === "SHUTTING_DOWN") return EXIT.ok;
-  logger.log("error", "start_failed", describeError(error));
-  recordStartFailure(config.dataDir, error);
-  if (!(error instanceof ReplicationError) || error.code !== "INVALID") return EXIT.failed;
-  // A supervisor does not restart after a configuration error, and this address may come up late.
-  const mayRecover = !config.witness && error.details.field === "NORNICDB_CLUSTER_BIND_ADDR";
-  return mayRecover ? EXIT.failed : EXIT.configuration;
-}
-
-/** Records a failure, because root may be able to read a file that the node's user cannot. */
-function checkedForStart(loaded: LoadedConfig): LoadedConfig {
-  try {
-    return withFilesChecked(loaded);
-  } catch (error) {
-    recordStartFailure(loaded.config.dataDir, error);
-    throw error;
-  }
-}
-
-function logServing(server: RunningServer, config: Config, logger: Logger): void {
-  const bolt = server.boltUrl === null ? "" : `, Bolt at ${server.boltUrl}`;
-  const sql = server.sqlUrl === null ? "" : `, SQL at ${server.sqlUrl}`;
-  const consoleUrl = consoleUrlOf(server, config);
-  const web = consoleUrl === null ? "" : `; console at ${consoleUrl}`;
+function forceExit(logger: Logger): never {
   logger.log(
-    "info",
-    "serving",
-    `HTTP at ${server.httpUrl ?? "(off)"}${bolt}${sql}${web}; Ctrl-C stops`,
+    "error",
+    "stop_forced",
+    `Shutdown timed out after ${SHUTDOWN_TIMEOUT_MS / 1_000} s: exiting now. No acknowledged write is lost`,
   );
-}
-
-/** The machine-readable readiness line for launchers. */
-function listeningLine(server: RunningServer, config: Config): string {
-  return `${JSON.stringify({
-    event: "listening",
-    http: server.httpUrl,
-    bolt: server.boltUrl,
-    sql: server.sqlUrl,
-    cluster: server.clusterAddress,
-    node: server.nodeId,
-    mode: config.witness ? "witness" : config.mode,
-  })}\n`;
-}
-
-/** The address to open in a browser, which cannot connect to a wildcard address. */
-function consoleUrlOf(
-  { httpUrl, hasConsole = true }: RunningServer,
-  { http, witness }: Config,
-): string | null {
-  if (httpUrl === null || witness || !hasConsole || !http.console) return null;
-  const url = new URL(httpUrl);
-  if (isWildcard(http.address.host)) url.hostname = "localhost";
-  return url.href;
+  process.exit(EXIT.internal);
 }
 
 /** The startup banner for a terminal. */

@@ -10,13 +10,13 @@ import {
 import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.ts";
 import { RegionProxy } from "../harness/faults/region-proxy.ts";
 import { healthOf, httpRequest } from "../harness/http-request.ts";
-import { NORNICCTL, NORNICD } from "../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { untilOk, untilWritable } from "../harness/readiness.ts";
 import { buildReleased } from "../harness/released.ts";
-import { runNode } from "../harness/run-program.ts";
 import { until } from "../harness/until.ts";
 import { pace } from "../harness/workloads/pace.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PAIR: Topology = { mode: "ha_standby", members: ["a", "b"], witness: "w" };
@@ -54,6 +54,7 @@ async function deploy(topology: Topology, nodes: readonly string[]) {
       }),
     }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(() => cluster.destroy());
   const program = await buildReleased();
@@ -76,7 +77,7 @@ async function deploy(topology: Topology, nodes: readonly string[]) {
     traffic: () => Buffer.concat(recorded.splice(0)).toString("latin1"),
     put: (id: string, key: string) => httpRequest(`${url(id)}/nodes/${key}?timeout=30s`, "PUT", {}),
     level: async (id: string) => (await httpRequest(`${url(id)}/admin/upgrade`)).body.level,
-    upgrade: (verb: string) => runNode([NORNICCTL, "--endpoint", url("a"), "upgrade", verb]),
+    upgrade: (verb: string) => runNornicctl(["--endpoint", url("a"), "upgrade", verb]),
     async restart(id: string) {
       expect(await cluster.kill(id, "SIGTERM")).toBe(0);
       cluster.programs.set(id, NORNICD);

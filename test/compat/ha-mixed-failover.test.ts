@@ -4,10 +4,9 @@ import path from "node:path";
 import { afterEach, beforeEach, it } from "vitest";
 import { HaPair } from "../harness/ha-pair.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICCTL } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { buildReleased } from "../harness/released.ts";
-import { runNode } from "../harness/run-program.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { PLACEMENT } from "./mixed-cluster.ts";
 
 let folder: string;
@@ -30,7 +29,7 @@ it("HA-40 the previous release rejoins a primary that has skipped indexes, and t
   const mixed = await HaPair.make(folder, { witness: true, environment });
   pair = mixed;
   const nornicctl = (at: string, ...args: string[]) =>
-    runNode([NORNICCTL, "--endpoint", mixed.node(at).url, "--json", ...args]);
+    runNornicctl(["--endpoint", mixed.node(at).url, "--json", ...args]);
   mixed.programs.set("a", program);
   await mixed.startBoth();
   await httpRequest(`${mixed.node("a").url}/nodes/before?durability=persisted`, "PUT", {});

@@ -8,7 +8,7 @@ import {
   type Topology,
 } from "../../cmd/testing/launcher/index.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICD } from "../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { RegionsCluster } from "../harness/regions-cluster.ts";
 import { buildReleased } from "../harness/released.ts";
@@ -43,6 +43,7 @@ it.for(repeated(STARTS.slice(0, 1), STARTS))(
       directory: mkdtempSync(path.join(tmpdir(), "initial-level-")),
       environment: () => PLACEMENT,
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
     onTestFinished(() => cluster.destroy());
     const hasRegions = topology.mode === "multi_region";

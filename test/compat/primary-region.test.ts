@@ -5,7 +5,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { LocalCluster, loopbackAddresses } from "../../cmd/testing/launcher/index.ts";
 import { testDirectory } from "../harness/access.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICD } from "../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { buildReleased } from "../harness/released.ts";
 import { unpackReleased } from "../harness/released-files.ts";
@@ -25,6 +25,7 @@ async function newCluster(): Promise<LocalCluster> {
     directory: testDirectory(),
     environment: () => ({ ...PLACEMENT, ...BOLT_AND_SQL }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(() => cluster.destroy());
   return cluster;

@@ -9,15 +9,15 @@ import type { Transaction } from "../../pkg/api/sqlite.ts";
 import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.ts";
 import { httpRequest } from "../harness/http-request.ts";
 import { openStateMachine } from "../harness/library.ts";
-import { NORNICCTL, ROOT, startNornicd } from "../harness/nornicd.ts";
+import { ROOT, startNornicd } from "../harness/nornicd.ts";
 import {
   releasedFile,
   releasedJson,
   releasesFrom,
   unpackReleased,
 } from "../harness/released-files.ts";
-import { runNode } from "../harness/run-program.ts";
 import { until } from "../harness/until.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { open } from "../support/sqlite/cluster.ts";
 import { PLACEMENT } from "./mixed-cluster.ts";
 
@@ -42,7 +42,7 @@ async function start(dataDir: string, environment: Record<string, string> = {}):
 async function restore(backup: string, environment: Record<string, string> = {}): Promise<string> {
   const dataDir = newDirectory();
   const args = ["restore", "--from", `file://${backup}`, "--data-dir", dataDir];
-  const { code, err } = await runNode([NORNICCTL, ...args], environment);
+  const { code, err } = await runNornicctl(args, environment);
   expect(code, err).toBe(0);
   return dataDir;
 }
@@ -68,7 +68,7 @@ describe.each(releasesFrom("20ce6cc"))("data written by %s opens intact", (relea
     const file = path.join(folder, "export.jsonl");
     writeFileSync(file, releasedFile(release, "export.jsonl"));
     const url = await start(newDirectory());
-    const { code, err } = await runNode([NORNICCTL, "--endpoint", url, "import", file]);
+    const { code, err } = await runNornicctl(["--endpoint", url, "import", file]);
     expect(code, err).toBe(0);
     const { body } = await httpRequest(`${url}/query`, "POST", { statement: SUMMARY });
     expect(body.rows).toEqual(SUMMARY_ROWS);

@@ -7,7 +7,7 @@ import { freePorts, loopback } from "../../cmd/testing/launcher/index.ts";
 import { LEVEL_FLOOR } from "../../pkg/replication/ports/format-level.ts";
 import { httpRequest } from "../harness/http-request.ts";
 import { openGraph } from "../harness/library.ts";
-import { NORNICCTL, startNornicd } from "../harness/nornicd.ts";
+import { startNornicd } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { buildReleased } from "../harness/released.ts";
 import {
@@ -17,7 +17,6 @@ import {
   releasedJson,
   unpackReleased,
 } from "../harness/released-files.ts";
-import { runNode } from "../harness/run-program.ts";
 import { until } from "../harness/until.ts";
 import {
   BOLT_AND_SQL,
@@ -25,6 +24,7 @@ import {
   runRecordedQueries,
 } from "../harness/workloads/recorded-queries.ts";
 import { repeated } from "../support/lane-sampling.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { PLACEMENT } from "./mixed-cluster.ts";
 
 const PAGE = 1_000;
@@ -181,7 +181,7 @@ async function expectEqualReplicas(nodes: readonly Node[]): Promise<void> {
 }
 
 async function nornicctl(...args: string[]): Promise<void> {
-  const { code, err } = await runNode([NORNICCTL, ...args]);
+  const { code, err } = await runNornicctl(args);
   expect(code, err).toBe(0);
 }
 

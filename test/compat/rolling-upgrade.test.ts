@@ -4,13 +4,12 @@ import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import { LEVEL_NEWEST } from "../../pkg/storage/index.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICCTL } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { RaftCluster } from "../harness/raft-cluster.ts";
 import { buildReleased } from "../harness/released.ts";
-import { runNode } from "../harness/run-program.ts";
 import { CounterWorkload } from "../harness/workloads/counter-workload.ts";
 import { replicasConverge, writeEveryKind } from "../harness/workloads/upgrade-workload.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { PLACEMENT } from "./mixed-cluster.ts";
 
 const IDS = ["n1", "n2", "n3"];
@@ -49,7 +48,7 @@ it(
     }
     await replicasConverge(urls(), url("n1"));
 
-    const finish = await runNode([NORNICCTL, "--endpoint", url("n1"), "upgrade", "finish"]);
+    const finish = await runNornicctl(["--endpoint", url("n1"), "upgrade", "finish"]);
     expect(finish).toMatchObject({ code: 0 });
     await writeEveryKind(url("n1"), ++round);
     await replicasConverge(urls(), url("n1"));

@@ -15,7 +15,7 @@ import {
   type SqliteStorage,
 } from "../../pkg/storage/index.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICCTL, NORNICD } from "../harness/nornicd.ts";
+import { NORNICCTL, NORNICD, spawnNode } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { buildReleased } from "../harness/released.ts";
 import { PREVIOUS_RELEASE, RELEASE_LEVELS } from "../harness/released-files.ts";
@@ -135,6 +135,7 @@ it.for(SHAPES)(
       directory,
       environment: (id) => (id === "w" ? {} : { ...PLACEMENT, NORNICDB_BACKUP_URL: backup }),
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
     onTestFinished(async ({ task }) => {
       if (task.result?.state === "fail")

@@ -13,7 +13,7 @@ import { BackupModel, readGraph } from "../support/backup/model.ts";
 import { type SeededRandom, seededRandom } from "../support/index.ts";
 import { run } from "../support/nornicctl.ts";
 import { healthOf, httpRequest } from "./http-request.ts";
-import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { NORNICD, type Nornicd, spawnNode } from "./nornicd.ts";
 import { BUCKET, type SeaweedProcess } from "./peers/seaweed-process.ts";
 import { untilWritable } from "./readiness.ts";
 import { ignoreUnavailable, until } from "./until.ts";
@@ -88,6 +88,7 @@ export async function runProcessRounds({
     directory: mkdtempSync(path.join(tmpdir(), "backup-rounds-")),
     environment: (id) => (id === "w" ? {} : { ...backup, ...(mode === "ha_standby" && PAIR) }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   try {
     await Promise.all(cluster.ids().map((id) => cluster.launch(id)));

@@ -1,8 +1,7 @@
 import { expect } from "vitest";
 import { LocalCluster } from "../../cmd/testing/launcher/index.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { httpRequest } from "./http-request.ts";
-import { NORNICCTL } from "./nornicd.ts";
-import { runNode } from "./run-program.ts";
 import { until } from "./until.ts";
 
 /** Server processes on which `nornicctl doctor --yes` runs, and the keys that they must keep. */
@@ -38,8 +37,8 @@ export class DoctoredCluster extends LocalCluster {
       NORNICDB_HTTP_ADDR: "127.0.0.1:0",
       NORNICDB_BOLT_ENABLED: "false",
     };
-    const args = [NORNICCTL, "doctor", "--yes", ...flags, ...(url ? ["--endpoint", url] : [])];
-    const { code, out, err } = await runNode(args, env);
+    const args = ["doctor", "--yes", ...flags, ...(url ? ["--endpoint", url] : [])];
+    const { code, out, err } = await runNornicctl(args, env);
     return `exit ${code}\n${err}${out}`;
   }
 

@@ -48,7 +48,7 @@ afterAll(() => {
   Object.assign(process.env, environment);
 });
 
-placeNodesOf(expect.getState().testPath ?? "");
+await placeNodesOf(expect.getState().testPath ?? "");
 
 // biome-ignore lint/correctness/noEmptyPattern: vitest requires a pattern, in which it looks for fixtures
 beforeAll(({}, file) => {

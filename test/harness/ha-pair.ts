@@ -4,7 +4,7 @@ import {
   loopbackAddresses,
 } from "../../cmd/testing/launcher/index.ts";
 import { healthOf, httpRequest } from "./http-request.ts";
-import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { NORNICD, type Nornicd, spawnNode } from "./nornicd.ts";
 import { until } from "./until.ts";
 
 export interface PairOptions {
@@ -43,6 +43,7 @@ export class HaPair extends LocalCluster {
         ...options.more?.(id),
       }),
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
     if (witness !== undefined) await pair.launch(witness);
     return pair;

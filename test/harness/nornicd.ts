@@ -1,6 +1,11 @@
 import path from "node:path";
 import { pathToFileURL } from "node:url";
-import { type ProcessOptions, type Server, spawnServer } from "../../cmd/testing/launcher/index.ts";
+import {
+  type LaunchOptions,
+  type ProcessOptions,
+  type Server,
+  spawnServer,
+} from "../../cmd/testing/launcher/index.ts";
 
 export type { Exit } from "../../cmd/testing/launcher/index.ts";
 
@@ -19,6 +24,29 @@ export const NORNICCTL = path.join(ROOT, "dist/cmd/nornicctl/main.js");
 
 export type Nornicd = Server;
 
+type StartInProcess = (options: ProcessOptions) => ReturnType<typeof spawnServer> | undefined;
+let startInProcess: StartInProcess | undefined;
+
+/** Selects how the current test file starts its nodes. See `placement.ts`. */
+export function setInProcessStart(start: StartInProcess | undefined): void {
+  startInProcess = start;
+}
+
+/** Like `spawnServer`, but a plain start of `nornicd` may run in this process. */
+export const spawnNode: typeof spawnServer = (options) => {
+  const {
+    program,
+    environment,
+    topology: _,
+    ...others
+  } = options as ProcessOptions & LaunchOptions;
+  const isPlain = program === NORNICD && Object.values(others).every((one) => one === undefined);
+  return (
+    (isPlain && startInProcess?.({ program, environment: { ...environment } })) ||
+    spawnServer(options)
+  );
+};
+
 export interface NornicdOptions extends Pick<ProcessOptions, "environment" | "args" | "wrapper"> {
   readonly dataDir: string;
   /** The entry point of another release. */
@@ -31,5 +59,5 @@ export interface NornicdOptions extends Pick<ProcessOptions, "environment" | "ar
  */
 export function startNornicd({ dataDir, program, ...options }: NornicdOptions): Promise<Nornicd> {
   const environment = { NORNICDB_DATA_DIR: dataDir, ...options.environment };
-  return spawnServer({ ...options, program: program ?? NORNICD, environment }).ready;
+  return spawnNode({ ...options, program: program ?? NORNICD, environment }).ready;
 }

@@ -1,31 +1,41 @@
-/** Chooses the thread placement of the nodes that a test file starts. */
+/**
+ * Chooses where the nodes of a test file run. Tests of writes, reads, failover, storage and memory
+ * use processes with the default threads, as does every file in `npm run release-check`.
+ */
 
 import { repeated } from "../support/lane-sampling.ts";
+import { setInProcessStart } from "./nornicd.ts";
 
-/**
- * These files test an operator's procedures, and start many short-lived nodes. On one thread, such
- * a node needs 40 % less CPU time. Tests of writes, reads, failover, storage and memory always use
- * the default threads, and `npm run release-check` uses them for every file.
- */
-const PROCEDURES = [
-  /^(cluster|ha|regions|arbiter|live-changes|deploy)-docs/,
+/** These test an operator's procedures or a stored format, and start many short-lived nodes. */
+const IN_PROCESS = [
   /^accidents/,
-  /^backup\/(commands|runbook|s3)/,
-  /^cli\/cluster-command/,
-  /^console\//,
-  /^frontend\/proxies/,
-  /^library\/(admin-listener|state-kinds|stopped-nodes)/,
-  /^operations\/(doctor|mode-change|owner|recovery-processes|rejoin|running-remedies)/,
-  /^raft\/raft-(join|operations|recover)/,
-  /^regions\/(multi-region-operations|region-revert)/,
+  /^compat\/(encryption-upgrade|initial-level|numeric-conversion|released-data|split-regions)/,
+  /^console\/browser/,
+  /^frontend\/(documents|proxies)/,
+  /^operations\/(mode-change|owner|rejoin)/,
+  /^raft\/raft-(join|operations|recover|verification)/,
+  /^regions\/(multi-region-operations|region-recovery|region-revert)/,
   /^security\/users/,
   /^standby\/ha-(lost-history|nornicdb|operations)/,
   /^transfer\/(offline-)?modes/,
 ];
 
-/** Sets the variable that the file's processes and `clusterEnvironments` inherit. */
-export function placeNodesOf(file: string): void {
-  const name = file.split("test/integration/")[1] ?? "";
-  const isProcedure = PROCEDURES.some((pattern) => pattern.test(name));
-  if (repeated(isProcedure, false)) process.env.NORNICDB_CLUSTER_THREADS ??= "single";
+/** These need processes for their procedures. On one thread, a node takes 40 % less CPU time. */
+const ON_ONE_THREAD = [
+  /^(cluster|ha|regions|arbiter|live-changes|deploy)-docs/,
+  /^backup\/(commands|runbook|s3)/,
+  /^cli\/cluster-command/,
+  /^console\//,
+  /^library\/(admin-listener|state-kinds|stopped-nodes)/,
+  /^operations\/(doctor|recovery-processes|running-remedies)/,
+];
+
+/** Also sets the variable that the file's processes and `clusterEnvironments` inherit. */
+export async function placeNodesOf(file: string): Promise<void> {
+  const name = repeated(file.split(/test\/(?:integration\/|(?=compat))/)[1], undefined) ?? "";
+  const isIn = (patterns: readonly RegExp[]) => patterns.some((pattern) => pattern.test(name));
+  setInProcessStart(
+    isIn(IN_PROCESS) ? (await import("./in-process.ts")).startInProcess : undefined,
+  );
+  if (isIn(IN_PROCESS) || isIn(ON_ONE_THREAD)) process.env.NORNICDB_CLUSTER_THREADS ??= "single";
 }

@@ -4,7 +4,7 @@ import {
   LocalCluster,
   loopbackAddresses,
 } from "../../cmd/testing/launcher/index.ts";
-import { NORNICD, type Nornicd } from "./nornicd.ts";
+import { NORNICD, type Nornicd, spawnNode } from "./nornicd.ts";
 import { until } from "./until.ts";
 
 /** A Raft cluster whose nodes the test starts one by one. */
@@ -21,6 +21,7 @@ export class RaftCluster extends LocalCluster {
       directory,
       environment: () => environment,
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
   }
 

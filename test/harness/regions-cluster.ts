@@ -8,10 +8,11 @@ import {
   numberedIds,
   type Topology,
 } from "../../cmd/testing/launcher/index.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 import { RegionProxy } from "./faults/region-proxy.ts";
 import { getJson, type HttpResponse, healthOf, httpRequest } from "./http-request.ts";
-import { NORNICCTL, NORNICD, type Nornicd } from "./nornicd.ts";
-import { type ProgramResult, runNode } from "./run-program.ts";
+import { NORNICD, type Nornicd, spawnNode } from "./nornicd.ts";
+import type { ProgramResult } from "./run-program.ts";
 import { until } from "./until.ts";
 
 const SKEWED_CLOCK = new URL("./faults/skewed-clock.mjs", import.meta.url);
@@ -48,6 +49,7 @@ export class RegionsCluster extends LocalCluster {
       directory,
       environment: (id) => ({ ...TIMING, ...this.#skewOf(id), ...options.environment }),
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
     this.#options = options;
   }
@@ -127,7 +129,7 @@ export class RegionsCluster extends LocalCluster {
   }
 
   ctl(id: string, ...args: string[]): Promise<ProgramResult> {
-    return runNode([NORNICCTL, "--endpoint", this.node(id).url, ...args]);
+    return runNornicctl(["--endpoint", this.node(id).url, ...args]);
   }
 
   leader(region: string): Promise<string> {

@@ -1,15 +1,15 @@
-import { cpSync, mkdtempSync, renameSync } from "node:fs";
+import { mkdtempSync, renameSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
 import type { LocalCluster } from "../../cmd/testing/launcher/index.ts";
 import { HaPair } from "../harness/ha-pair.ts";
 import { httpRequest } from "../harness/http-request.ts";
-import { NORNICCTL } from "../harness/nornicd.ts";
+import { takeDiskImage } from "../harness/in-process.ts";
 import { RaftCluster } from "../harness/raft-cluster.ts";
 import { untilWritable } from "../harness/readiness.ts";
-import { runNode } from "../harness/run-program.ts";
 import { until } from "../harness/until.ts";
+import { runNornicctl } from "../support/nornicctl.ts";
 
 const newDirectory = (): string => mkdtempSync(path.join(tmpdir(), "accidents-"));
 const idsOf = (prefix: string, count: number): string[] =>
@@ -22,7 +22,7 @@ const get = (cluster: LocalCluster, node: string, route: string) =>
 const put = (cluster: LocalCluster, node: string, id: string) =>
   httpRequest(`${cluster.node(node).url}/nodes/${id}`, "PUT", {});
 const nornicctl = (cluster: LocalCluster, node: string, ...args: string[]) =>
-  runNode([NORNICCTL, "--endpoint", cluster.node(node).url, ...args]);
+  runNornicctl(["--endpoint", cluster.node(node).url, ...args]);
 
 async function write(cluster: LocalCluster, node: string, ids: readonly string[]): Promise<void> {
   await untilWritable(cluster, node);
@@ -75,9 +75,9 @@ it("the last member of a cluster rejects a second cluster with the same names, a
   expect(await contentOf(cluster, leader)).toEqual(NEW);
 
   await cluster.stopAll();
-  expect(await runNode([NORNICCTL, "recover", "--yes"], cluster.environmentOf("n3"))).toMatchObject(
-    { code: 0 },
-  );
+  expect(await runNornicctl(["recover", "--yes"], cluster.environmentOf("n3"))).toMatchObject({
+    code: 0,
+  });
   await cluster.launch("n3");
   await write(cluster, "n3", ["recovered"]);
   expect(await contentOf(cluster, "n3")).toEqual(OLD);
@@ -87,9 +87,7 @@ it("a sync primary on an earlier disk image does not rewind its standby", async 
   const pair = await startPair("sync");
   await write(pair, "a", ["first"]);
   const image = path.join(pair.directory, "image");
-  pair.node("a").process.kill("SIGSTOP");
-  cpSync(pair.folder("a"), image, { recursive: true });
-  pair.node("a").process.kill("SIGCONT");
+  takeDiskImage(pair.node("a"), pair.folder("a"), image);
   await write(pair, "a", OLD);
   await Promise.all([pair.kill("a"), pair.kill("b")]);
   pair.wipe("a");

@@ -1,5 +1,5 @@
 import { afterEach, expect, it } from "vitest";
-import { LEVEL_NEWEST } from "../../pkg/replication/ports/index.ts";
+import { LEVEL_NEWEST } from "../../pkg/replication/ports/format-level.ts";
 import { decodeEnvelope, type TransportOptions } from "../../pkg/transport/index.ts";
 import { readFixture } from "../compat/formats/fixture.ts";
 import {

@@ -32,6 +32,18 @@ export async function run(
 }
 
 /**
+ * `run`, with the result of a process. An offline command uses one thread, because worker threads
+ * cannot run the sources.
+ */
+export async function runNornicctl(
+  args: readonly string[],
+  env: Readonly<Record<string, string>> = {},
+): Promise<{ code: number; out: string; err: string }> {
+  const { exit, out, err } = await run(args, { ...env, NORNICDB_CLUSTER_THREADS: "single" });
+  return { code: exit, out, err };
+}
+
+/**
  * A stub node that returns `body` for every request and records the requests. Closed after the
  * test.
  */

@@ -21,6 +21,8 @@ export interface ClusterOptions {
   /** Settings that override those derived from the topology. */
   readonly environment?: (id: string) => Environment;
   readonly process: Omit<ProcessOptions, "environment">;
+  /** Starts a node. Defaults to `spawnServer`. */
+  readonly spawn?: typeof spawnServer;
 }
 
 export interface LaunchOptions extends Partial<ProcessOptions> {
@@ -90,7 +92,7 @@ export class LocalCluster {
   spawn(id: string, options: LaunchOptions = {}): ReturnType<typeof spawnServer> {
     const defaults = this.#options.process;
     mkdirSync(this.directory, { recursive: true });
-    const spawned = spawnServer({
+    const spawned = (this.#options.spawn ?? spawnServer)({
       ...defaults,
       program: this.programs.get(id) ?? defaults.program,
       ...options,

@@ -12,11 +12,11 @@ import {
 import type { JsonValue } from "../../../pkg/base/index.ts";
 import { FAST_RECONNECT } from "../../harness/embedded-cluster.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL, NORNICD, startNornicd } from "../../harness/nornicd.ts";
-import { runNode } from "../../harness/run-program.ts";
+import { NORNICD, spawnNode, startNornicd } from "../../harness/nornicd.ts";
 import { until } from "../../harness/until.ts";
 import { referenceScores } from "../../support/fulltext/reference.ts";
 import { seededRandom } from "../../support/index.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 import { randomProperty, randomVector, referenceSearch } from "../../support/vector-model.ts";
 
 const DIMENSIONS = 24;
@@ -201,6 +201,7 @@ it.each(Object.keys(DEPLOYMENTS))(
       directory,
       environment: (id) => (id === "w" ? {} : ENVIRONMENT),
       process: { program: NORNICD },
+      spawn: spawnNode,
     });
     onTestFinished(() => cluster.destroy());
     await Promise.all(ids.map((id) => cluster.launch(id)));
@@ -240,7 +241,7 @@ it.each(Object.keys(DEPLOYMENTS))(
       ["save", file, "--endpoint", cluster.node(source).url],
       ["restore", file, "--data-dir", dataDir],
     ])
-      expect(await runNode([NORNICCTL, "snapshot", ...args], environment)).toMatchObject({
+      expect(await runNornicctl(["snapshot", ...args], environment)).toMatchObject({
         code: 0,
       });
     await cluster.stopAll();

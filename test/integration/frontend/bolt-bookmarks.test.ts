@@ -11,10 +11,9 @@ import {
   regionEnvironments,
 } from "../../harness/embedded-cluster.ts";
 import { openGraph } from "../../harness/library.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { untilPeersFollow, untilServing } from "../../harness/readiness.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const INVALID = "Neo.ClientError.Transaction.InvalidBookmark";
 const IGNORED = "Neo.ClientNotification.Transaction.BookmarkIgnored";
@@ -63,7 +62,7 @@ describe("HI-11 a driver that holds a bookmark of another history fails once", (
     const [port = 0] = await freePorts(1);
     const dataDir = env.NORNICDB_DATA_DIR as string;
     const snapshot = (...args: string[]) =>
-      runNode([NORNICCTL, "snapshot", ...args, join(dataDir, "../s.snap"), "--data-dir", dataDir]);
+      runNornicctl(["snapshot", ...args, join(dataDir, "../s.snap"), "--data-dir", dataDir]);
     const [driver, busy] = [connect([port]), connect([port])];
     let graph = await open(env, port);
     await driver.executeQuery("CREATE (:Item)");

@@ -5,10 +5,10 @@ import { isDeepStrictEqual } from "node:util";
 import { afterAll, beforeAll, expect, it, onTestFinished } from "vitest";
 import { httpRequest } from "../../harness/http-request.ts";
 import { openGraph } from "../../harness/library.ts";
-import { NORNICCTL, ROOT, startNornicd } from "../../harness/nornicd.ts";
+import { ROOT, startNornicd } from "../../harness/nornicd.ts";
 import { RegionsCluster } from "../../harness/regions-cluster.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { untilSucceeds } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const installed = (file: string): unknown =>
   JSON.parse(readFileSync(path.join(ROOT, "node_modules", file), "utf8"));
@@ -68,7 +68,7 @@ it("documents round-trip over HTTP, through a backup and through the library", a
   await writeAll(node.url);
   expect(await changed(overHttp(node.url))).toEqual([]);
   const [copy, restored] = [path.join(folder, "copy"), path.join(folder, "restored")];
-  const ctl = (...args: string[]) => runNode([NORNICCTL, ...args]);
+  const ctl = (...args: string[]) => runNornicctl(args);
   expect(await ctl("--endpoint", node.url, "snapshot", "save", copy)).toMatchObject({ code: 0 });
   await node.kill("SIGTERM");
   expect(await ctl("snapshot", "restore", copy, "--data-dir", restored)).toMatchObject({ code: 0 });

@@ -17,7 +17,7 @@ import {
   numberedIds,
 } from "../../../cmd/testing/launcher/index.ts";
 import { MEMORY_BUDGET_BYTES_MIN } from "../../../pkg/base/memory-plan.ts";
-import { NORNICD } from "../../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../../harness/nornicd.ts";
 import { QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.ts";
 import { untilOk } from "../../harness/readiness.ts";
 import {
@@ -64,6 +64,7 @@ async function startNodes(isSqlite: boolean, budgetBytes: number) {
     topology: { mode: "raft", voters: IDS },
     addresses: await loopbackAddresses(IDS),
     process: { program: NORNICD, args: isSqlite ? ["sqlite"] : [] },
+    spawn: spawnNode,
     environment: (id) => ({
       ...(isSqlite ? { NORNICDB_HRANA_ADDR: "127.0.0.1:0" } : QUERY_LISTENERS),
       NORNICDB_ADMIN_ADDR: admin.get(id) as string,

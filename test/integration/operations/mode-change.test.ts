@@ -4,9 +4,9 @@ import path from "node:path";
 import { afterAll, beforeAll, expect, it } from "vitest";
 import { HaPair } from "../../harness/ha-pair.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL, type Nornicd, startNornicd } from "../../harness/nornicd.ts";
-import { runNode } from "../../harness/run-program.ts";
+import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "mode-change-"));
 const members = new Map<string, Nornicd>();
@@ -79,8 +79,8 @@ it("WI-5 converts the same directories from standalone to a pair to a Raft clust
   await (await lead(true)).kill("SIGTERM");
   const first = await lead(false);
   const second = await join("b", false);
-  const added = await runNode([
-    ...[NORNICCTL, "--endpoint", first.url],
+  const added = await runNornicctl([
+    ...["--endpoint", first.url],
     ...["member", "add", "b", pair.address("b")],
   ]);
   expect(added).toMatchObject({ code: 0, err: "" });
@@ -90,6 +90,6 @@ it("WI-5 converts the same directories from standalone to a pair to a Raft clust
       await until(`${id} is there`, () => has(member, id));
     }
   }
-  const verified = await runNode([NORNICCTL, "--endpoint", second.url, "--json", "verify"]);
+  const verified = await runNornicctl(["--endpoint", second.url, "--json", "verify"]);
   expect(JSON.parse(verified.out)).toMatchObject({ equal: true, replicas: { equal: true } });
 }, 120_000);

@@ -12,7 +12,7 @@ import {
 import { corruptFile, corruptRecord } from "../../harness/corrupt-files.ts";
 import { DoctoredCluster } from "../../harness/doctored-cluster.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL, NORNICD } from "../../harness/nornicd.ts";
+import { NORNICCTL, NORNICD, spawnNode } from "../../harness/nornicd.ts";
 import { runNode } from "../../harness/run-program.ts";
 import { repetition } from "../../support/lane-sampling.ts";
 
@@ -29,6 +29,7 @@ async function deploy(
     directory,
     environment: (id) => ({ NORNICDB_BACKUP_URL: `file://${directory}/backup`, ...settings(id) }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(() => cluster.destroy());
   await cluster.start(...voters);

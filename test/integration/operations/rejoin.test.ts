@@ -9,6 +9,7 @@ import { ConsoleBrowser, sees } from "../../harness/browser.ts";
 import { clusterEnvironments, recordingLogger } from "../../harness/embedded-cluster.ts";
 import { HaPair } from "../../harness/ha-pair.ts";
 import { httpRequest } from "../../harness/http-request.ts";
+import { takeDiskImage } from "../../harness/in-process.ts";
 import { loadConfig, openStateMachine } from "../../harness/library.ts";
 import { startNornicd } from "../../harness/nornicd.ts";
 import { requires } from "../../harness/prerequisites.ts";
@@ -171,9 +172,7 @@ it.each([
     await nodes.write("a", "both");
     await nodes.expectAll(["a", "b"], ["both"]);
     const image = temporary();
-    pair.node("a").process.kill("SIGSTOP");
-    cpSync(pair.folder("a"), image, { recursive: true });
-    pair.node("a").process.kill("SIGCONT");
+    takeDiskImage(pair.node("a"), pair.folder("a"), image);
     await nodes.write("a", "old");
     await nodes.expectAll(["a", "b"], ["both", "old"]);
     await nodes.stop("b");

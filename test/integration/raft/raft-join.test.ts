@@ -5,13 +5,12 @@ import { afterEach, expect, it } from "vitest";
 import type { Environment } from "../../../cmd/testing/launcher/index.ts";
 import { type Authority, issueCertificate, makeAuthority } from "../../harness/certificates.ts";
 import { getJson, httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { requires } from "../../harness/prerequisites.ts";
 import { RaftCluster } from "../../harness/raft-cluster.ts";
 import { buildReleased } from "../../harness/released.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
 import { repetition } from "../../support/lane-sampling.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const INITIAL = ["n1", "n2"];
 const ONCE = { NORNICDB_CLUSTER_RAFT_BOOTSTRAP: "once" };
@@ -40,8 +39,8 @@ async function untilVoter(id: string): Promise<void> {
 }
 
 async function untilStatus(id: string, pattern: RegExp): Promise<void> {
-  const args = [NORNICCTL, "--endpoint", cluster.node(id).url, "status"];
-  await until(`${id} reports ${pattern}`, async () => pattern.test((await runNode(args)).out));
+  const args = ["--endpoint", cluster.node(id).url, "status"];
+  await until(`${id} reports ${pattern}`, async () => pattern.test((await runNornicctl(args)).out));
 }
 
 async function tlsOf(id: string, authority: Authority): Promise<Environment> {

@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { getJson, httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { RaftCluster } from "../../harness/raft-cluster.ts";
-import { type ProgramResult, runNode } from "../../harness/run-program.ts";
+import type { ProgramResult } from "../../harness/run-program.ts";
 import { repeatUntil, until, untilSucceeds } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-operations-"));
@@ -33,7 +33,7 @@ interface Member {
 function nornicctl(at: string, ...args: string[]): Promise<ProgramResult> {
   // The first endpoint is unreachable, so nornicctl must try the second.
   const endpoints = `http://127.0.0.1:1,${cluster.node(at).url}`;
-  return runNode([NORNICCTL, "--endpoint", endpoints, ...args]);
+  return runNornicctl(["--endpoint", endpoints, ...args]);
 }
 
 async function ok(at: string, ...args: string[]): Promise<ProgramResult> {
@@ -66,7 +66,7 @@ describe("a cluster of three", () => {
   it("NC-54 doctor compares the clocks of a running node's peers", async () => {
     const { host } = new URL(cluster.node("n1").url);
     const settings = { ...cluster.environment("n1", FOUNDERS), NORNICDB_HTTP_ADDR: host };
-    const { out } = await runNode([NORNICCTL, "doctor"], settings);
+    const { out } = await runNornicctl(["doctor"], settings);
     expect(out).toMatch(/ok +clocks +in sync on n1, n2, n3/);
   });
 

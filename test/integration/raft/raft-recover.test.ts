@@ -3,10 +3,10 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterAll, expect, it } from "vitest";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL, startNornicd } from "../../harness/nornicd.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
 import { RaftCluster } from "../../harness/raft-cluster.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const FOUNDERS = ["n1", "n2", "n3"];
 const folder = mkdtempSync(path.join(tmpdir(), "raft-recover-"));
@@ -45,18 +45,18 @@ it("NC-14 after quorum loss, the surviving node becomes the only voter with all 
   });
 
   const environment = cluster.environment(last, FOUNDERS);
-  const recover = (...args: string[]) => runNode([NORNICCTL, "recover", ...args], environment);
+  const recover = (...args: string[]) => runNornicctl(["recover", ...args], environment);
   const running = await recover("--yes");
   expect([running.code, running.err]).toEqual([1, expect.stringContaining("LOCKED")]);
   expect(await cluster.kill(last, "SIGTERM")).toBe(0);
 
-  const before = await runNode([NORNICCTL, "--json", "wal", "info"], environment);
+  const before = await runNornicctl(["--json", "wal", "info"], environment);
   const dry = await recover();
   expect([dry.code, dry.err]).toEqual([0, ""]);
   expect(dry.out).toContain("nothing was changed");
   const told = JSON.parse((await recover("--json")).out);
   expect(told).toMatchObject({ nodeId: last, lost: lost.sort(), written: null });
-  const after = await runNode([NORNICCTL, "--json", "wal", "info"], environment);
+  const after = await runNornicctl(["--json", "wal", "info"], environment);
   expect(JSON.parse(after.out).last).toEqual(JSON.parse(before.out).last);
 
   const done = await recover("--yes");
@@ -71,7 +71,7 @@ it("NC-14 after quorum loss, the surviving node becomes the only voter with all 
     cluster.wipe(id);
     await cluster.start(id, []);
     const args = ["--endpoint", cluster.node(last).url, "member", "add", id, cluster.address(id)];
-    expect((await runNode([NORNICCTL, ...args])).code).toBe(0);
+    expect((await runNornicctl(args)).code).toBe(0);
     await until(`${id} votes and has all`, async () => {
       const { body } = await httpRequest(`${cluster.node(last).url}/cluster/status`);
       const member = body.members?.find((one: { id: string }) => one.id === id);
@@ -90,7 +90,7 @@ it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster 
     const alone = await startNornicd({ dataDir, environment: replicationIn(dataDir) });
     expect((await httpRequest(`${alone.url}/nodes/from-standalone`, "PUT", {})).status).toBe(201);
     const file = path.join(folder, "one.snap");
-    const saved = await runNode([NORNICCTL, "--endpoint", alone.url, "snapshot", "save", file]);
+    const saved = await runNornicctl(["--endpoint", alone.url, "snapshot", "save", file]);
     expect(saved.code).toBe(0);
     expect((await httpRequest(`${alone.url}/nodes/after-copy`, "PUT", {})).status).toBe(201);
     expect((await alone.kill("SIGTERM")).code).toBe(0);
@@ -99,7 +99,7 @@ it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster 
       ...one.environment("a", []),
       NORNICDB_CLUSTER_NODE_ID: await idOf(dataDir),
     };
-    const recovered = await runNode([NORNICCTL, "recover", "--yes"], environment);
+    const recovered = await runNornicctl(["recover", "--yes"], environment);
     expect([recovered.code, recovered.err]).toEqual([0, ""]);
     expect(recovered.out).toContain("it was not in a cluster");
     const first = await startNornicd({ dataDir, environment });
@@ -107,7 +107,7 @@ it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster 
     expect((await httpRequest(`${first.url}/nodes/after-copy`)).status).toBe(200);
     await one.start("b", []);
     const add = ["--endpoint", first.url, "member", "add", "b", one.address("b")];
-    expect((await runNode([NORNICCTL, ...add])).code).toBe(0);
+    expect((await runNornicctl([...add])).code).toBe(0);
     await until("b has it all", async () => {
       const answer = await httpRequest(`${one.node("b").url}/nodes/after-copy?consistency=ONE`);
       return answer.status === 200;
@@ -115,9 +115,9 @@ it("NC-14 a standalone node, or one restored from a snapshot, becomes a cluster 
     await one.close();
     await first.kill("SIGTERM");
 
-    const restore = [NORNICCTL, "snapshot", "restore", file, "--force"];
-    expect((await runNode(restore, environment)).code).toBe(0);
-    expect((await runNode([NORNICCTL, "recover", "--yes"], environment)).code).toBe(0);
+    const restore = ["snapshot", "restore", file, "--force"];
+    expect((await runNornicctl(restore, environment)).code).toBe(0);
+    expect((await runNornicctl(["recover", "--yes"], environment)).code).toBe(0);
     const again = await startNornicd({ dataDir, environment });
     await until("it leads", async () => (await httpRequest(`${again.url}/leader`)).status === 200);
     expect((await httpRequest(`${again.url}/nodes/from-standalone`)).status).toBe(200);
@@ -140,10 +140,10 @@ it("bootstraps a cluster from a snapshot under a new cluster id, and optionally 
     await old.leader();
     expect((await httpRequest(`${url}/nodes/kept`, "PUT", {})).status).toBe(201);
     const file = path.join(folder, "old.snap");
-    const saved = await runNode([NORNICCTL, "--endpoint", url, "snapshot", "save", file]);
+    const saved = await runNornicctl(["--endpoint", url, "snapshot", "save", file]);
     expect(saved.code, saved.err).toBe(0);
-    const restore = [NORNICCTL, "snapshot", "restore", file, "--new-cluster", "copy"];
-    const restored = await runNode(restore, copy.environment("x", []));
+    const restore = ["snapshot", "restore", file, "--new-cluster", "copy"];
+    const restored = await runNornicctl(restore, copy.environment("x", []));
     expect(restored.code, restored.err).toBe(0);
     expect(restored.out).toMatch(/node +x\ncluster +copy\n/);
     expect(restored.out).toContain("next: start the node; start each other node");
@@ -152,7 +152,7 @@ it("bootstraps a cluster from a snapshot under a new cluster id, and optionally 
     expect(await copy.leader()).toBe("x");
     await copy.start("y", []);
     const add = ["member", "add", "y", copy.address("y")];
-    const added = await runNode([NORNICCTL, "--endpoint", copy.node("x").url, ...add]);
+    const added = await runNornicctl(["--endpoint", copy.node("x").url, ...add]);
     expect(added.code, added.err).toBe(0);
     await until("y has it all", async () => {
       const answer = await httpRequest(`${copy.node("y").url}/nodes/kept?consistency=ONE`);
@@ -176,12 +176,12 @@ async function idOf(dataDir: string): Promise<string> {
 
 it("NC-14 refuses to recover without a log, or with the settings of another mode", async () => {
   const nowhere = { NORNICDB_DATA_DIR: path.join(folder, "nowhere") };
-  const none = await runNode([NORNICCTL, "recover", "--yes"], {
+  const none = await runNornicctl(["recover", "--yes"], {
     ...cluster.environment("n1", FOUNDERS),
     ...nowhere,
     NORNICDB_CLUSTER_DATA_DIR: path.join(folder, "nowhere"),
   });
   expect([none.code, none.err]).toEqual([1, expect.stringContaining("NO_LOG")]);
-  const standalone = await runNode([NORNICCTL, "recover", "--yes"], nowhere);
+  const standalone = await runNornicctl(["recover", "--yes"], nowhere);
   expect([standalone.code, standalone.err]).toEqual([64, expect.stringContaining("USAGE")]);
 });

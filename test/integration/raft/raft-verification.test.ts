@@ -4,12 +4,11 @@ import path from "node:path";
 import Database from "better-sqlite3";
 import { afterAll, beforeAll, beforeEach, describe, expect, test } from "vitest";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { RaftCluster } from "../../harness/raft-cluster.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { ignoreUnavailable, until } from "../../harness/until.ts";
 import { pace } from "../../harness/workloads/pace.ts";
 import { repeated } from "../../support/lane-sampling.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const IDS = ["n1", "n2", "n3"];
 const ROWS = 200;
@@ -128,8 +127,7 @@ describe("after rows are changed in a stopped node's SQLite file", () => {
     const alarmsBefore = await total(alarms);
     const victim = await cluster.follower();
     const other = IDS.find((id) => id !== victim) ?? "";
-    const { out, err } = await runNode([
-      NORNICCTL,
+    const { out, err } = await runNornicctl([
       ...["--endpoint", cluster.node(other).url, "reseed", victim],
     ]);
     expect(out, err).toContain(`${victim} was reseeded from a snapshot`);

@@ -12,10 +12,9 @@ import {
 } from "../../harness/embedded-cluster.ts";
 import { httpRequest } from "../../harness/http-request.ts";
 import { openGraph } from "../../harness/library.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { untilServing } from "../../harness/readiness.ts";
 import { WAIT } from "../../harness/replicators.ts";
-import { runNode } from "../../harness/run-program.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const [ADMIN, WRITER] = ["administering-0123456789", "writing-0123456789"];
 const RESOLVE = "CALL nornic.conflicts.resolve($id, $choice)";
@@ -78,8 +77,8 @@ it("MR-78 MR-79 under manual, only its own resolution ends a conflict, through e
   const http = (route: string, method?: string, body?: unknown) =>
     httpRequest(`${eu.httpUrl}${route}`, method, body, headers);
   const resolve = (name: string, ...args: string[]) =>
-    runNode(
-      [NORNICCTL, "--endpoint", eu.httpUrl as string, "conflicts", "resolve", idOf(name), ...args],
+    runNornicctl(
+      ["--endpoint", eu.httpUrl as string, "conflicts", "resolve", idOf(name), ...args],
       {
         NORNICDB_TOKEN: ADMIN,
       },

@@ -2,12 +2,12 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.ts";
+import { needsProcesses } from "../../harness/in-process.ts";
 import { RegionsCluster } from "../../harness/regions-cluster.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until, untilSucceeds } from "../../harness/until.ts";
 import { CounterWorkload } from "../../harness/workloads/counter-workload.ts";
 import { repetition } from "../../support/lane-sampling.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 let folder: string;
 let regions: RegionsCluster;
@@ -35,6 +35,7 @@ it(
   "MR-30, MR-31 two regions of three nodes: no increment is lost or duplicated when both leaders are killed (FC-114)",
   repetition(),
   async () => {
+    needsProcesses();
     regions = await RegionsCluster.make(folder, { nodes: { eu: 3, us: 3 } });
     await regions.startAll();
     for (const id of ["eu", "us"]) await put("eu1", id, { n: 0 });
@@ -106,10 +107,7 @@ it("MR-22 seeds a new region from a snapshot of another while writes continue (F
   const file = path.join(folder, "copy");
   expect(await regions.ctl("eu1", "snapshot", "save", file)).toMatchObject({ code: 0, err: "" });
   await counting.waitForMore(20);
-  const restored = await runNode(
-    [NORNICCTL, "snapshot", "restore", file],
-    regions.environment("us1"),
-  );
+  const restored = await runNornicctl(["snapshot", "restore", file], regions.environment("us1"));
   expect(restored.code, restored.err).toBe(0);
   await regions.start("us1");
   await regions.leader("us");

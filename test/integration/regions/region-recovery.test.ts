@@ -3,12 +3,11 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import Database from "better-sqlite3";
 import { afterEach, beforeEach, expect, it } from "vitest";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { untilWritable } from "../../harness/readiness.ts";
 import { RegionsCluster } from "../../harness/regions-cluster.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
 import { CounterWorkload } from "../../harness/workloads/counter-workload.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 let folder: string;
 let regions: RegionsCluster;
@@ -37,7 +36,7 @@ async function write(at: string, prefix: string, count: number): Promise<void> {
 }
 
 async function offline(id: string, ...args: string[]): Promise<void> {
-  const { code, err } = await runNode([NORNICCTL, ...args], regions.environment(id));
+  const { code, err } = await runNornicctl(args, regions.environment(id));
   expect(code, err).toBe(0);
 }
 

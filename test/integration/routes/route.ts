@@ -8,7 +8,7 @@ import {
   type Topology,
 } from "../../../cmd/testing/launcher/index.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICD, type Nornicd } from "../../harness/nornicd.ts";
+import { NORNICD, type Nornicd, spawnNode } from "../../harness/nornicd.ts";
 import { untilWritable } from "../../harness/readiness.ts";
 import { ALL_PROTOCOLS, basic } from "../../harness/users.ts";
 import { run } from "../../support/nornicctl.ts";
@@ -51,6 +51,7 @@ export async function startCluster(
       ...(topology.mode !== "ha_standby" && { NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "4s" }),
     }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   await Promise.all(ids.map((id) => cluster.launch(id)));
   for (const id of ids) {

@@ -7,10 +7,9 @@ import { afterAll, beforeAll, describe, expect, it } from "vitest";
 import { freePorts } from "../../../cmd/testing/launcher/free-ports.ts";
 import { HaPair } from "../../harness/ha-pair.ts";
 import { type HttpResponse, httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
 import { forcePromotion } from "../../harness/promotion.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const folder = mkdtempSync(path.join(tmpdir(), "ha-lost-history-"));
 const INCREMENTS = 3;
@@ -32,7 +31,7 @@ const changesAfter = (at: string, after: string | number) =>
 const changesOf = ({ text }: HttpResponse): Change[] =>
   text.split("\n").flatMap((line) => (line === "" ? [] : JSON.parse(line)));
 const nornicctl = (at: string, ...args: string[]) =>
-  runNode([NORNICCTL, "--endpoint", pair.node(at).url, ...args]);
+  runNornicctl(["--endpoint", pair.node(at).url, ...args]);
 
 async function cypher(at: string, text: string, bookmarks: string[] = []) {
   const url = `bolt://127.0.0.1:${ports[at]?.bolt}`;

@@ -4,11 +4,11 @@ import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { HaPair, type PairOptions } from "../../harness/ha-pair.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
+import { needsProcesses } from "../../harness/in-process.ts";
 import { forcePromotion } from "../../harness/promotion.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { documentedMetrics, exposedMetrics } from "../../harness/runbooks/metrics.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 let folder: string;
 let pair: HaPair;
@@ -27,7 +27,7 @@ async function running(options: PairOptions): Promise<void> {
 }
 
 function nornicctl(at: string, ...args: string[]) {
-  return runNode([NORNICCTL, "--endpoint", pair.node(at).url, ...args]);
+  return runNornicctl(["--endpoint", pair.node(at).url, ...args]);
 }
 
 const metrics = async (at: string) => (await httpRequest(`${pair.node(at).url}/metrics`)).text;
@@ -59,6 +59,7 @@ async function failovers(at: string): Promise<readonly Kept[]> {
 
 describe("operating a pair", () => {
   it("exports the documented metrics, with a frozen standby's lag in entries, bytes and time", async () => {
+    needsProcesses();
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const told = ["Metrics", "Standby metrics", "Peer metrics"].flatMap(documentedMetrics);
     const shown = exposedMetrics(await metrics("a"));
@@ -223,6 +224,7 @@ describe("operating a pair", () => {
   });
 
   it("HB-22 a read at ALL waits for every node, and names the unresponsive one", async () => {
+    needsProcesses();
     await running({ environment: { NORNICDB_CLUSTER_HA_SYNC_MODE: "async" }, witness: true });
     const read = (at: string, level: string, id: string) =>
       httpRequest(`${pair.node(at).url}/nodes/${id}?consistency=${level}`);

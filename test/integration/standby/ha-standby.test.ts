@@ -4,11 +4,11 @@ import path from "node:path";
 import { afterEach, beforeEach, describe, expect, it } from "vitest";
 import { HaPair, type PairOptions } from "../../harness/ha-pair.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICCTL, startNornicd } from "../../harness/nornicd.ts";
+import { startNornicd } from "../../harness/nornicd.ts";
 import { forcePromotion } from "../../harness/promotion.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { repeatUntil, until } from "../../harness/until.ts";
 import { pace } from "../../harness/workloads/pace.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 let folder: string;
 let pair: HaPair;
@@ -27,7 +27,7 @@ async function running(options: PairOptions): Promise<void> {
 }
 
 function nornicctl(at: string, ...args: string[]) {
-  return runNode([NORNICCTL, "--endpoint", pair.node(at).url, "--json", ...args]);
+  return runNornicctl(["--endpoint", pair.node(at).url, "--json", ...args]);
 }
 
 async function written(at: string, count: number, prefix: string): Promise<readonly string[]> {

@@ -11,7 +11,7 @@ import { freeBytes } from "../../../pkg/runtime/node/index.ts";
 import { LEVEL_NEWEST } from "../../../pkg/storage/index.ts";
 import { memoryVolume } from "../../harness/faults/volumes.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICD } from "../../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../../harness/nornicd.ts";
 import { requires } from "../../harness/prerequisites.ts";
 import { connectSql, QUERY_LISTENERS, queryPortsOf } from "../../harness/query-clients.ts";
 import { repeatUntil, until } from "../../harness/until.ts";
@@ -39,6 +39,7 @@ async function start(mode: keyof typeof TOPOLOGIES, threads: string) {
       NORNICDB_DISK_RESERVE_BYTES: String(RESERVE),
     }),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(async () => {
     await cluster.close();

@@ -11,9 +11,8 @@ import {
   testDirectory,
 } from "../../harness/access.ts";
 import { rowsOf } from "../../harness/cypher-server.ts";
-import { NORNICCTL } from "../../harness/nornicd.ts";
-import { runNode } from "../../harness/run-program.ts";
 import { until } from "../../harness/until.ts";
+import { runNornicctl } from "../../support/nornicctl.ts";
 
 const tokenOf = (user: string) => `token-of-the-user-${user}`;
 const bearer = (user: string) => ({ authorization: `Bearer ${tokenOf(user)}` });
@@ -49,7 +48,7 @@ it("users see and stop their own transactions, and administrators everyone's", a
   writeFileSync(tokens, lines.join(""), { mode: 0o600 });
   const node = await startServingNode({ NORNICDB_AUTH_TOKENS_FILE: tokens });
   const ctl = (user: string, ...args: string[]) =>
-    runNode([NORNICCTL, "transactions", ...args, "--endpoint", node.url, "--token", tokenOf(user)]);
+    runNornicctl(["transactions", ...args, "--endpoint", node.url, "--token", tokenOf(user)]);
   const [ann, bob] = [await connect(node, "ann"), await connect(node, "bob")];
   await ann.query("CREATE TABLE t (id int PRIMARY KEY, v int); INSERT INTO t VALUES (1, 0)");
   await ann.query("BEGIN; UPDATE t SET v = 1");

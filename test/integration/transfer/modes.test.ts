@@ -8,7 +8,7 @@ import {
   type Topology,
 } from "../../../cmd/testing/launcher/index.ts";
 import { getJson, httpRequest } from "../../harness/http-request.ts";
-import { NORNICD } from "../../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../../harness/nornicd.ts";
 import { until } from "../../harness/until.ts";
 import { run } from "../../support/nornicctl.ts";
 
@@ -28,6 +28,7 @@ it.each(CASES)("an import in $topology.mode reaches the other node", async ({ to
     addresses: await loopbackAddresses(ids),
     directory,
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(() => cluster.destroy());
   await Promise.all(ids.map((id) => cluster.launch(id)));

@@ -8,7 +8,7 @@ import {
   type Topology,
 } from "../../../cmd/testing/launcher/index.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { NORNICD } from "../../harness/nornicd.ts";
+import { NORNICD, spawnNode } from "../../harness/nornicd.ts";
 import { untilWritable } from "../../harness/readiness.ts";
 import { until } from "../../harness/until.ts";
 import { run } from "../../support/nornicctl.ts";
@@ -28,6 +28,7 @@ async function startImported(topology: Topology, imported: readonly string[]) {
     addresses: await loopbackAddresses(IDS),
     directory: mkdtempSync(path.join(tmpdir(), "offline-modes-")),
     process: { program: NORNICD },
+    spawn: spawnNode,
   });
   onTestFinished(() => cluster.destroy());
   for (const id of imported) {
