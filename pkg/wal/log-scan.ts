@@ -131,7 +131,7 @@ const BAD_HEADER = "the segment header is invalid";
 const BAD_RECORD = "the record is invalid";
 
 class LogScanner {
-  readonly #buffer = new ScanBuffer(LOG_LIMITS.scanBytes);
+  readonly #buffer: ScanBuffer;
   readonly #files: readonly File[];
   readonly #headers: readonly (SegmentHeader | undefined)[];
   readonly #result: LogScan;
@@ -155,6 +155,8 @@ class LogScanner {
     this.#headers = headers.slice(start);
     this.#files = files.slice(start);
     this.#onSegment = onSegment;
+    const largestBytes = files.reduce((most, file) => Math.max(most, file.sizeBytes()), 1);
+    this.#buffer = new ScanBuffer(Math.min(LOG_LIMITS.scanBytes, largestBytes));
     this.#result = {
       map: new LogMap(),
       hardState: NO_HARD_STATE,

@@ -94,7 +94,7 @@ export async function truncateFile(
 async function rewriteTail(fileSystem: FileSystem, segment: Segment): Promise<void> {
   const file = fileSystem.open(segment.path, "write");
   try {
-    const buffer = new Uint8Array(LOG_LIMITS.scanBytes);
+    const buffer = new Uint8Array(Math.min(LOG_LIMITS.scanBytes, segment.sizeBytes));
     for (let at = segment.provenBytes; at < segment.sizeBytes;) {
       const count = file.read(
         buffer.subarray(0, Math.min(buffer.length, segment.sizeBytes - at)),

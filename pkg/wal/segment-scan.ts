@@ -92,7 +92,7 @@ export function findDurabilityProof(
 ): number | undefined {
   const size = file.sizeBytes();
   const { record } = buffer;
-  buffer.ensure(LOG_LIMITS.scanBytes);
+  buffer.ensure(Math.min(LOG_LIMITS.scanBytes, size));
   let position = from;
   while (position < size) {
     const filled = buffer.fill(file, position, size);

@@ -1,6 +1,7 @@
 /** For each test file: seeds the property tests, selects tests and threads, measures CPU time. */
 
 import { readFileSync } from "node:fs";
+import { setSourceMapsSupport } from "node:module";
 import path from "node:path";
 import * as fc from "fast-check";
 import { afterAll, beforeAll, expect } from "vitest";
@@ -35,6 +36,9 @@ void new Headers();
 const DISPATCHER = Symbol.for("undici.globalDispatcher.1");
 const dispatcher = Reflect.get(globalThis, DISPATCHER);
 afterAll(() => void Reflect.set(globalThis, DISPATCHER, dispatcher));
+
+// vitest enables them, and Node.js would then read the map of each bundle that a test imports.
+if (!process.env.NODE_OPTIONS?.includes("--enable-source-maps")) setSourceMapsSupport(false);
 
 // Each build empties this cache, because its files have new names. The worker has its own.
 process.env.NODE_COMPILE_CACHE = path.join(

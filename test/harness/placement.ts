@@ -13,7 +13,7 @@ const IN_PROCESS = [
   /^console\/browser/,
   /^frontend\/(documents|proxies)/,
   /^operations\/(mode-change|owner|rejoin)/,
-  /^raft\/raft-(join|operations|recover|verification)/,
+  /^raft\/raft-(join|operations|recover)/,
   /^regions\/(multi-region-operations|region-recovery|region-revert)/,
   /^security\/users/,
   /^standby\/ha-(lost-history|nornicdb|operations)/,
@@ -28,6 +28,9 @@ const ON_ONE_THREAD = [
   /^console\//,
   /^library\/(admin-listener|state-kinds|stopped-nodes)/,
   /^operations\/(doctor|recovery-processes|running-remedies)/,
+  /^sqlite\/(adoption-space|application-admin|driver-builds|first-start|guard-file)/,
+  /^sqlite\/(import-export|plain-files|replay|run-only-files|run-start|run-unlisted)/,
+  /^compat\/(application-upgrade|supervised-application)/,
 ];
 
 /** Also sets the variable that the file's processes and `clusterEnvironments` inherit. */

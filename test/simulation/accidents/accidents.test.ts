@@ -1,5 +1,6 @@
 import { describe, expect, it, onTestFinished } from "vitest";
 import { runsOf } from "../../support/lane-sampling.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { CONFIGURATIONS } from "./layout.ts";
 import { MUTATIONS } from "./mutations.ts";
 import { ARBITER_CONFIGURATIONS, runArbiterSeed, runSeed } from "./run.ts";
@@ -59,13 +60,11 @@ describe("identity checks", () => {
   it.each(MUTATIONS)("removing $rule is detected in $configuration", async (mutation) => {
     const restore = mutation.plant();
     onTestFinished(restore);
-    for (let seed = mutation.seed; seed < mutation.seed + SEARCH_SEEDS; seed += 1) {
+    const seed = await findSeed(mutation.seed, SEARCH_SEEDS, async (seed) => {
       const { violations } = await runSeed(mutation.configuration, seed);
-      if (violations.every(({ invariant }) => invariant === "error")) continue;
-      restore();
-      expect((await runSeed(mutation.configuration, seed)).violations).toEqual([]);
-      return;
-    }
-    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+      return violations.some(({ invariant }) => invariant !== "error");
+    });
+    restore();
+    expect((await runSeed(mutation.configuration, seed)).violations).toEqual([]);
   });
 });

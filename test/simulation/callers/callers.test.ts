@@ -5,6 +5,7 @@ import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/core/rules.ts
 import { MODES } from "../../../pkg/replication/replicator.ts";
 import { repeated, runsOf } from "../../support/lane-sampling.ts";
 import { override } from "../accidents/override.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { CLUSTER_FAULTS, MACHINE_FAULTS } from "./faults.ts";
 import { runSeed } from "./run.ts";
 
@@ -97,12 +98,10 @@ it.each([
 ] as const)("the callers expose $title", async ({ mode, fault, invariant, first, plant }) => {
   const restore = plant();
   onTestFinished(restore);
-  for (let seed = first; seed < first + SEARCH_SEEDS; seed += 1) {
+  const seed = await findSeed(first, SEARCH_SEEDS, async (seed) => {
     const { violations } = await runSeed(mode, seed, { fault });
-    if (!violations.some((one) => one.invariant === invariant)) continue;
-    restore();
-    expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
-    return;
-  }
-  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+    return violations.some((one) => one.invariant === invariant);
+  });
+  restore();
+  expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
 });

@@ -4,6 +4,7 @@ import { Verification } from "../../../pkg/replication/verification/index.ts";
 import { Replica } from "../../../pkg/replication/verification/replica.ts";
 import { RequestCache } from "../../../pkg/state-machine/request-cache.ts";
 import { repeated, scaled } from "../../support/lane-sampling.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { ExceptionRun } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -65,13 +66,15 @@ const PLANTED_BUGS = [
   },
 ] as const;
 
-it.each(PLANTED_BUGS)("SM-24 the model finds $bug", async ({ fault, plant, finding }) => {
-  const runSeed = (seed: number) => ExceptionRun.of("raft", seed, [fault]).then(() => "", String);
-  const spies = plant();
-  const restore = () => void spies.map((spy) => spy.mockRestore());
-  onTestFinished(restore);
-  let seed = 1;
-  while (!finding.test(await runSeed(seed))) expect(++seed).toBeLessThan(40);
-  restore();
-  expect(await runSeed(seed)).toBe("");
-});
+it.each(PLANTED_BUGS)(
+  "SM-24 the model finds $bug",
+  async ({ fault, plant, finding, first = 1 }) => {
+    const runSeed = (seed: number) => ExceptionRun.of("raft", seed, [fault]).then(() => "", String);
+    const spies = plant();
+    const restore = () => void spies.map((spy) => spy.mockRestore());
+    onTestFinished(restore);
+    const seed = await findSeed(first, 40, async (seed) => finding.test(await runSeed(seed)));
+    restore();
+    expect(await runSeed(seed)).toBe("");
+  },
+);

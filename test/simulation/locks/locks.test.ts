@@ -8,6 +8,7 @@ import { LockOwner } from "../../../pkg/database/txn/locks/lock-owner.ts";
 import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
 import { runsOf } from "../../support/lane-sampling.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { LOCK_MODES, LockCluster, type Running, running } from "./cluster.ts";
 import { openSession, runSeed } from "./workload.ts";
 
@@ -139,13 +140,16 @@ const PLANTED_BUGS = {
   "a holder outlives its lease": () =>
     vi.spyOn(LockOwner.prototype, "lose").mockImplementation(() => {}),
 };
+const FIRST_SEEDS: Record<string, number> = {};
 const SEARCHED_MAX = 40;
 
 describe("the simulation detects a planted bug", () => {
-  it.each(Object.entries(PLANTED_BUGS))("%s", async (_, plant) => {
+  it.each(Object.entries(PLANTED_BUGS))("%s", async (bug, plant) => {
     plant();
-    for (let seed = 1; seed <= SEARCHED_MAX; seed += 1)
-      if ((await runSeed("raft", seed)).problems.length > 0) return;
-    expect.unreachable(`${SEARCHED_MAX} seeds do not notice it`);
+    await findSeed(
+      FIRST_SEEDS[bug] ?? 1,
+      SEARCHED_MAX,
+      async (seed) => (await runSeed("raft", seed)).problems.length > 0,
+    );
   });
 });

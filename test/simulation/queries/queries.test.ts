@@ -3,6 +3,7 @@ import { GRAPH_KIND } from "../../../pkg/database/wiring/graph-kind.ts";
 import { MODES } from "../../../pkg/simulation/topology.ts";
 import { preloadModes } from "../../../pkg/wiring/create-replicator.ts";
 import { runsOf } from "../../support/lane-sampling.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { PLANTED_BUGS } from "./planted-bugs.ts";
 import { runSeed } from "./run.ts";
 
@@ -48,12 +49,12 @@ describe("concurrent transactions under crashes and partitions", () => {
 /** By mode, the first seed to try: one that has exposed the bug before. */
 const PLANTED: Readonly<Record<(typeof PLANTED_BUGS)[number], readonly (number | null)[]>> = {
   // On a standalone node, locks alone exclude every writer of this simulation.
-  "versions not validated": [null, 2, 2, 3],
-  "versions read at commit": [null, 14, 19, 10],
-  "touches dropped": [null, 17, 20, 11],
+  "versions not validated": [null, 2, 2, 4],
+  "versions read at commit": [null, 17, 27, 12],
+  "touches dropped": [null, 27, 28, 11],
   "patch overwrites from a stale read": [1, 6, 2, 3],
-  "cached results dropped": [22, 58, 19, 15],
-  "request ids dropped": [22, 13, 15, 11],
+  "cached results dropped": [22, 64, 25, 25],
+  "request ids dropped": [22, 21, 25, 17],
 };
 const CASES = PLANTED_BUGS.flatMap((bug) =>
   MODES.flatMap((mode, at) => {
@@ -65,8 +66,10 @@ const SEARCHED_MAX = 40;
 
 describe("detects a planted bug", () => {
   it.each(CASES)("%s in %s", async (bug, mode, seed) => {
-    for (let at = seed; at < seed + SEARCHED_MAX; at += 1)
-      if ((await runSeed(mode, at, bug)).problems.length > 0) return;
-    expect.unreachable(`${SEARCHED_MAX} seeds do not notice it`);
+    await findSeed(
+      seed,
+      SEARCHED_MAX,
+      async (at) => (await runSeed(mode, at, bug)).problems.length > 0,
+    );
   });
 });

@@ -4,6 +4,7 @@ import { RULES as RAFT_RULES } from "../../../pkg/replication/raft/index.ts";
 import { MODES } from "../../../pkg/replication/replicator.ts";
 import { runsOf } from "../../support/lane-sampling.ts";
 import { override } from "../accidents/override.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { runSeed } from "./run.ts";
 
 const FIRST = Number(process.env.SIM_SEED ?? 1);
@@ -47,15 +48,16 @@ it.each([
     fault: "false hint in stages",
     plant: () => override(PAIR_RULES, { hasPromiseExpired: () => true }),
   },
-] as const)("RA-48 HA-20 a stale read exposes $title", async ({ mode, fault, plant }) => {
-  const restore = plant();
-  onTestFinished(restore);
-  for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
-    const { violations } = await runSeed(mode, seed, { fault });
-    if (!violations.some(({ invariant }) => invariant === "linearizability")) continue;
+] as const)(
+  "RA-48 HA-20 a stale read exposes $title",
+  async ({ mode, fault, plant, first = 1 }) => {
+    const restore = plant();
+    onTestFinished(restore);
+    const seed = await findSeed(first, SEARCH_SEEDS, async (seed) => {
+      const { violations } = await runSeed(mode, seed, { fault });
+      return violations.some(({ invariant }) => invariant === "linearizability");
+    });
     restore();
     expect((await runSeed(mode, seed, { fault })).violations).toEqual([]);
-    return;
-  }
-  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
-});
+  },
+);

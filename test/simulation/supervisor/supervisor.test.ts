@@ -2,6 +2,7 @@ import { expect, it, onTestFinished } from "vitest";
 import { SUPERVISOR_RULES } from "../../../pkg/supervisor/core/rules.ts";
 import { runsOf } from "../../support/lane-sampling.ts";
 import { override } from "../accidents/override.ts";
+import { findSeed } from "../support/find-seed.ts";
 import { FAULT_NAMES, runSeed } from "./run.ts";
 import { LAYOUTS } from "./world.ts";
 
@@ -42,15 +43,13 @@ it.each([
     invariant: "planned stop",
     bug: { mayClose: () => true },
   },
-] as const)("the simulation exposes $title", async ({ fault, invariant, bug }) => {
+] as const)("the simulation exposes $title", async ({ fault, invariant, bug, first = 1 }) => {
   const restore = override(SUPERVISOR_RULES, bug);
   onTestFinished(restore);
-  for (let seed = 1; seed <= SEARCH_SEEDS; seed += 1) {
+  const seed = await findSeed(first, SEARCH_SEEDS, async (seed) => {
     const violations = await runSeed("raft", seed, fault);
-    if (!violations.some((one) => one.invariant === invariant)) continue;
-    restore();
-    expect(await runSeed("raft", seed, fault)).toEqual([]);
-    return;
-  }
-  expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+    return violations.some((one) => one.invariant === invariant);
+  });
+  restore();
+  expect(await runSeed("raft", seed, fault)).toEqual([]);
 });

@@ -1,5 +1,6 @@
 import { expect, it, onTestFinished } from "vitest";
 import { runsOf } from "../../../support/lane-sampling.ts";
+import { findSeed } from "../../support/find-seed.ts";
 import { SITE_MUTATIONS } from "./mutations.ts";
 import { runSitesSeed, runStalePlan, SITE_CONFIGURATIONS } from "./scenario.ts";
 
@@ -45,13 +46,11 @@ it.each(SITE_MUTATIONS)(
   async ({ plant, configuration, seed: first }) => {
     const restore = plant();
     onTestFinished(restore);
-    for (let seed = first; seed < first + SEARCH_SEEDS; seed += 1) {
+    const seed = await findSeed(first, SEARCH_SEEDS, async (seed) => {
       const { violations } = await runSitesSeed(configuration, seed);
-      if (!violations.some(({ invariant }) => invariant === "not fenced")) continue;
-      restore();
-      expect((await runSitesSeed(configuration, seed)).violations).toEqual([]);
-      return;
-    }
-    expect.fail(`no violation in ${SEARCH_SEEDS} seeds`);
+      return violations.some(({ invariant }) => invariant === "not fenced");
+    });
+    restore();
+    expect((await runSitesSeed(configuration, seed)).violations).toEqual([]);
   },
 );
