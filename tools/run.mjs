@@ -11,7 +11,7 @@ import { copiedTypesWithNotice } from "./licenses.mjs";
 import { npmCommand, toolScript } from "./programs.mjs";
 import { keepPublicDeclarations, useJavaScriptSpecifiers } from "./public-declarations.mjs";
 import { temporaryCheckout } from "./temporary-checkout.mjs";
-import { timesCommand } from "./test-times.mjs";
+import { budgetExcess, recordedTimes, timesCommand } from "./test-times.mjs";
 
 const root = path.resolve(path.dirname(fileURLToPath(import.meta.url)), "..");
 const at = (...parts) => path.join(root, ...parts);
@@ -167,6 +167,11 @@ const COMMANDS = {
   coverage: async (args) => vitest("--coverage", ...args),
   format: async () => runTool("biome", ["check", "--write", "."]),
   lint: async () => {
+    const excess = budgetExcess(recordedTimes(root));
+    if (excess !== undefined) {
+      process.stderr.write(`${excess}\n`);
+      process.exit(1);
+    }
     runTool("biome", ["ci", "."]);
     runTool("native-tsc", []);
     runTool("native-tsc", ["-p", "console"]);

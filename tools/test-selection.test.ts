@@ -9,7 +9,7 @@ import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
 import { INTEGRATION_PARTS } from "./integration-parts.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
-import { balancedShards } from "./test-times.mjs";
+import { BUDGET_SECONDS, balancedShards, budgetExcess } from "./test-times.mjs";
 import { ROOT, readSources } from "./tidy/sources.ts";
 
 const FILES = readSources(["pkg", "cmd", "console", "tools", "test"], /\.test\.ts$/).map(
@@ -44,6 +44,15 @@ describe("shards", () => {
   it.each(["0/4", "5/4", "2"])("cannot be %s", (shard) => {
     expect(() => selectSteps(CHECK_STEPS, ["--shard", shard], ROOT)).toThrow("INDEX/COUNT");
   });
+});
+
+it("the budget of the tests' CPU time names the costliest files once it is exceeded", () => {
+  const times = new Map([["slow.test.ts", { cpu: BUDGET_SECONDS, seconds: 1 }]]);
+  expect(budgetExcess(times)).toBeUndefined();
+  times.set("new.test.ts", { cpu: 1, seconds: 1 });
+  expect(budgetExcess(times)).toMatch(
+    /costliest are:\n {2}slow.test.ts: .*\n {2}new.test.ts: 1 s$/,
+  );
 });
 
 it("both checks run every integration file", () => {

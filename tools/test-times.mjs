@@ -4,6 +4,9 @@ import path from "node:path";
 
 const RECORD = "tools/test-times.tsv";
 
+/** The CPU seconds that all recorded files may take together. Lower it when they get faster. */
+export const BUDGET_SECONDS = 9_000;
+
 /** @typedef {{ cpu: number, seconds: number }} Time - CPU time and elapsed time, in seconds */
 
 /** @returns {Map<string, Time>} by the path of the test file; empty if `file` does not exist */
@@ -58,6 +61,21 @@ export function unrecordedFiles(root) {
     .flatMap((folder) => filesIn(path.join(root, folder)).map((file) => `${folder}/${file}`))
     .filter((file) => file.endsWith(".test.ts") && !/^test\/(chaos|installed)\//.test(file))
     .filter((file) => !times.has(file));
+}
+
+/**
+ * @param {Map<string, Time>} times
+ * @returns {string | undefined} an error message, if the tests exceed their budget
+ */
+export function budgetExcess(times) {
+  const total = Math.round(times.values().reduce((sum, { cpu }) => sum + cpu, 0));
+  if (total <= BUDGET_SECONDS) return undefined;
+  const costliest = [...times]
+    .sort(([, a], [, b]) => b.cpu - a.cpu)
+    .slice(0, 5)
+    .map(([name, { cpu }]) => `\n  ${name}: ${cpu} s`);
+  const excess = `${RECORD} sums to ${total} CPU seconds, and the budget is ${BUDGET_SECONDS}.`;
+  return `${excess} Make a test faster, and record its time. The costliest are:${costliest.join("")}`;
 }
 
 /**
