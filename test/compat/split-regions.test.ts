@@ -2,6 +2,7 @@ import { mkdtempSync, rmSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
 import { expect, it, onTestFinished } from "vitest";
+import { NORNICD } from "../harness/nornicd.ts";
 import { requires } from "../harness/prerequisites.ts";
 import { RegionsCluster } from "../harness/regions-cluster.ts";
 import { buildReleased } from "../harness/released.ts";
@@ -11,9 +12,13 @@ import { PLACEMENT } from "./mixed-cluster.ts";
 const IDS = ["eu1", "us1"];
 const WRITES = 40;
 
-async function makeRegions(): Promise<RegionsCluster> {
+async function makeRegions(settings = {}): Promise<RegionsCluster> {
   const folder = mkdtempSync(path.join(tmpdir(), "split-regions-"));
-  const environment = { ...PLACEMENT, NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20" };
+  const environment = {
+    ...PLACEMENT,
+    ...settings,
+    NORNICDB_CLUSTER_CROSS_REGION_KEPT_CHANGES: "20",
+  };
   const cluster = await RegionsCluster.make(folder, { nodes: { eu: 1, us: 1 }, environment });
   onTestFinished(async () => {
     await cluster.close();
@@ -56,6 +61,45 @@ it(
       ],
       conflicts: [{ key: "n:shared", winner: { value: "us1" }, losers: [{ value: "eu1" }] }],
     });
+  },
+);
+
+it(
+  "MR-8 MR-78 under manual, regions converge beside the previous release, and keep conflicts after the upgrade",
+  requires("history"),
+  async () => {
+    const cluster = await makeRegions({ NORNICDB_CLUSTER_CONFLICT_STRATEGY: "manual" });
+    const released = await buildReleased();
+    // A region that this version founds begins at the newest level.
+    for (const id of IDS) cluster.programs.set(id, released);
+    await cluster.startAll();
+    const upgrade = async (id: string) => {
+      expect(await cluster.kill(id, "SIGTERM")).toBe(0);
+      cluster.programs.set(id, NORNICD);
+      await cluster.start(id);
+      for (const region of cluster.regions()) await cluster.streams(region);
+    };
+    const listedAt = async (id: string) =>
+      (await cluster.conflicts(id)).map(({ key }) => key).sort();
+    await upgrade("eu1");
+    cluster.cut();
+    for (const id of IDS) for (const key of ["a", "b", "c"]) await cluster.put(id, key, { by: id });
+    cluster.heal();
+    for (const id of IDS) await expect.poll(() => listedAt(id)).toEqual(["n:a", "n:b", "n:c"]);
+
+    // Below level 15, an assignment in either release ends the conflict in both.
+    await cluster.put("eu1", "a", { by: "assignment" });
+    await cluster.put("us1", "b", { by: "assignment" });
+    for (const id of IDS) await expect.poll(() => listedAt(id)).toEqual(["n:c"]);
+    await cluster.converged();
+
+    await upgrade("us1");
+    for (const id of IDS)
+      expect(await cluster.ctl(id, "upgrade", "finish")).toMatchObject({ code: 0 });
+    await cluster.put("us1", "c", { by: "assignment" });
+    await cluster.waitForProperties("eu1", "c", { by: "assignment" });
+    for (const id of IDS)
+      expect(await cluster.conflicts(id)).toMatchObject([{ key: "n:c", superseded: true }]);
   },
 );
 

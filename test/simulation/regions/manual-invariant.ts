@@ -14,7 +14,6 @@ interface SentChange {
     readonly shape?: unknown;
     readonly put?: readonly (readonly [string, unknown])[];
     readonly gone?: readonly (readonly [string])[];
-    readonly runs?: readonly (readonly [string])[];
   }[];
 }
 
@@ -33,7 +32,8 @@ const dotOf = ({ origin, seq }: SentChange): string => `${origin}:${seq}`;
 /**
  * Finds the pairs of concurrent, different values that are neither listed nor named by a resolution.
  * A value is exempt if it was replaced by a writer that did not know the other: that write competes
- * in its place. So are two resolutions of a deleted entity, whose values no reader can see.
+ * in its place. So are two resolutions that both know of the entity's deletion: no reader sees
+ * their values.
  * @param ids - those of the conflicts that are listed or were named
  */
 export function unlistedPairs(
@@ -42,10 +42,9 @@ export function unlistedPairs(
 ): { readonly pairs: number; readonly unlisted: readonly string[] } {
   const fields = new Map<string, Assignment[]>();
   const resets = new Map<string, SentChange[]>();
-  const deleted = new Set<string>();
-  const counters = new Set<string>();
+  const deletions = new Map<string, SentChange[]>();
   for (const change of texts.map((text): SentChange => JSON.parse(text))) {
-    for (const { key, life, keepsLife, fresh, shape, put, gone, runs } of change.writes) {
+    for (const { key, life, keepsLife, fresh, shape, put, gone } of change.writes) {
       const mayBeHidden = keepsLife === true || !life;
       const assign = (field: string, value: unknown) =>
         fields
@@ -53,21 +52,20 @@ export function unlistedPairs(
           .push({ change, mayBeHidden, value: JSON.stringify([value]) });
       for (const [name, value] of put ?? []) assign(`property:${name}`, { value });
       for (const [name] of gone ?? []) assign(`property:${name}`, {});
-      for (const [name] of runs ?? []) counters.add(`${key}/property:${name}/`);
       if (shape !== undefined) assign("shape", shape);
       // An edge can be deleted only for as long as its node is, which that node's conflict decides.
       if (!keepsLife && key.startsWith("n:")) assign("life", life);
-      if (!life) deleted.add(key);
+      if (!life) deletions.getOrInsert(key, []).push(change);
       if (!life || fresh) resets.getOrInsert(key, []).push(change);
     }
   }
   const unlisted: string[] = [];
   let pairs = 0;
   for (const [prefix, assignments] of fields) {
-    // Increments can make different assignments equal.
-    if (counters.has(prefix)) continue;
     const [key = ""] = prefix.split("/");
     const writers = [...assignments.map(({ change }) => change), ...(resets.get(key) ?? [])];
+    const knowsDeletion = (change: SentChange): boolean =>
+      (deletions.get(key) ?? []).some((one) => one === change || follows(change, one));
     const listed = ids.filter((id) => id.startsWith(prefix)).map((id) => id.split(/[/,]/));
     for (const [at, { change: a, value, mayBeHidden }] of assignments.entries()) {
       for (const { change: b, value: other, mayBeHidden: alsoHidden } of assignments.slice(
@@ -75,7 +73,7 @@ export function unlistedPairs(
       )) {
         if (value === other || a === b || follows(a, b) || follows(b, a)) continue;
         if (writers.some((writer) => follows(writer, a) !== follows(writer, b))) continue;
-        if (mayBeHidden && alsoHidden && deleted.has(key)) continue;
+        if (mayBeHidden && alsoHidden && knowsDeletion(a) && knowsDeletion(b)) continue;
         pairs += 1;
         if (!listed.some((dots) => dots.includes(dotOf(a)) && dots.includes(dotOf(b))))
           unlisted.push(`${prefix}${dotOf(a)},${dotOf(b)}`);
