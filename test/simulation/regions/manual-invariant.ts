@@ -1,6 +1,9 @@
 import type { Conflict } from "../../../pkg/storage/crdt/conflicts/conflict.ts";
 import { isViolation } from "./schema-model.ts";
 
+/** The increments that an assignment replaces. The last item of each is their sum. */
+type KnownRuns = readonly (readonly [...unknown[], number])[];
+
 /** A change as it is sent. The invariant reads only that, and uses no code of the CRDT. */
 interface SentChange {
   readonly origin: string;
@@ -12,20 +15,28 @@ interface SentChange {
     readonly keepsLife?: true;
     readonly fresh?: true;
     readonly shape?: unknown;
-    readonly put?: readonly (readonly [string, unknown])[];
-    readonly gone?: readonly (readonly [string])[];
+    readonly put?: readonly (readonly [string, unknown, KnownRuns?])[];
+    readonly gone?: readonly (readonly [string, KnownRuns?])[];
+    readonly runs?: readonly (readonly [string])[];
   }[];
 }
 
 interface Assignment {
   readonly change: SentChange;
   readonly value: string;
+  /** A number, or 0 for a removal, less the increments that it replaces. The others add to it. */
+  readonly base: number | undefined;
   /** It belongs to a resolution that deletes the entity, or leaves a deletion in force. */
   readonly mayBeHidden: boolean;
 }
 
 const follows = (later: SentChange, { origin, seq }: SentChange): boolean =>
   later.seen.some(([region, upTo]) => region === origin && upTo >= seq);
+
+function baseOf(value: unknown, known: KnownRuns = []): number | undefined {
+  if (typeof value !== "number") return undefined;
+  return known.reduce((base, run) => base - (run.at(-1) as number), value);
+}
 
 const dotOf = ({ origin, seq }: SentChange): string => `${origin}:${seq}`;
 
@@ -42,16 +53,19 @@ export function unlistedPairs(
 ): { readonly pairs: number; readonly unlisted: readonly string[] } {
   const fields = new Map<string, Assignment[]>();
   const resets = new Map<string, SentChange[]>();
+  const counters = new Set<string>();
   const deletions = new Map<string, SentChange[]>();
   for (const change of texts.map((text): SentChange => JSON.parse(text))) {
-    for (const { key, life, keepsLife, fresh, shape, put, gone } of change.writes) {
+    for (const { key, life, keepsLife, fresh, shape, put, gone, runs } of change.writes) {
       const mayBeHidden = keepsLife === true || !life;
-      const assign = (field: string, value: unknown) =>
+      const assign = (field: string, value: unknown, base?: number) =>
         fields
           .getOrInsert(`${key}/${field}/`, [])
-          .push({ change, mayBeHidden, value: JSON.stringify([value]) });
-      for (const [name, value] of put ?? []) assign(`property:${name}`, { value });
-      for (const [name] of gone ?? []) assign(`property:${name}`, {});
+          .push({ change, mayBeHidden, base, value: JSON.stringify([value]) });
+      for (const [name, value, known] of put ?? [])
+        assign(`property:${name}`, { value }, baseOf(value, known));
+      for (const [name, known] of gone ?? []) assign(`property:${name}`, {}, baseOf(0, known));
+      for (const [name] of runs ?? []) counters.add(`${key}/property:${name}/`);
       if (shape !== undefined) assign("shape", shape);
       // An edge can be deleted only for as long as its node is, which that node's conflict decides.
       if (!keepsLife && key.startsWith("n:")) assign("life", life);
@@ -67,11 +81,16 @@ export function unlistedPairs(
     const knowsDeletion = (change: SentChange): boolean =>
       (deletions.get(key) ?? []).some((one) => one === change || follows(change, one));
     const listed = ids.filter((id) => id.startsWith(prefix)).map((id) => id.split(/[/,]/));
-    for (const [at, { change: a, value, mayBeHidden }] of assignments.entries()) {
-      for (const { change: b, value: other, mayBeHidden: alsoHidden } of assignments.slice(
-        at + 1,
-      )) {
+    for (const [at, { change: a, value, base, mayBeHidden }] of assignments.entries()) {
+      for (const {
+        change: b,
+        value: other,
+        base: otherBase,
+        mayBeHidden: alsoHidden,
+      } of assignments.slice(at + 1)) {
         if (value === other || a === b || follows(a, b) || follows(b, a)) continue;
+        // With the increments that each writer has missed, the two values are equal.
+        if (counters.has(prefix) && base !== undefined && base === otherBase) continue;
         if (writers.some((writer) => follows(writer, a) !== follows(writer, b))) continue;
         if (mayBeHidden && alsoHidden && knowsDeletion(a) && knowsDeletion(b)) continue;
         pairs += 1;
