@@ -202,7 +202,8 @@ export class Changes {
       recorded.source === logged.source &&
       recorded.content?.kind === logged.content?.kind &&
       recorded.stamp === stampOf(at.file, stats).text &&
-      (stats === undefined || powerLoss.trustsStamp(stats.ctimeMs))
+      // The file may have gone between its write and the reading of its stamp.
+      (stats === undefined ? recorded.content === undefined : powerLoss.trustsStamp(stats.ctimeMs))
     );
   }
 

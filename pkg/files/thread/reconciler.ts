@@ -25,7 +25,7 @@ import {
 import { FILE_LIMITS } from "../limits.ts";
 import type { MemberDeps, Stay } from "./deps.ts";
 import { InvalidName, type Place, statPlace } from "./directories.ts";
-import { NO_VERSION, type RecordedFile, stampToRecord } from "./record.ts";
+import { doubted, NO_VERSION, type RecordedFile, stampToRecord } from "./record.ts";
 import { Superseded } from "./replica-access.ts";
 
 /** A smaller file is replaced at once. */
@@ -84,8 +84,7 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
     let text = found.recorded?.stamp === stamp.text ? stamp.text : stampToRecord(stamp, readMs);
     if (steps.includes("write")) {
       await write(deps, found, steps.includes("set aside"), attempt);
-      // It has the log's time, which any other write changes.
-      text = stampOf(at.file, logged?.content && statOf(at.file)).text;
+      text = stampAfterWrite(at.file, logged?.content);
     }
     if (steps.includes("record"))
       record.atOnce(() => record.set(at, logged && { ...logged, stamp: text }));
@@ -103,6 +102,15 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
   } finally {
     progress.transfer = null;
   }
+}
+
+/** The file has the log's time, which any other write changes. An unmount may have exposed another. */
+function stampAfterWrite(file: string, content: FileContent | undefined): string {
+  const stats = content && statOf(file);
+  const { text } = stampOf(file, stats);
+  const isWritten =
+    stats?.size === content?.size && Math.round(stats?.mtimeMs ?? 0) === content?.mtimeMs;
+  return stats?.isFile() && !isWritten ? doubted(text) : text;
 }
 
 export function chunkSource(

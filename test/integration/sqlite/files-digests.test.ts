@@ -1,6 +1,7 @@
 import fs from "node:fs";
+import { syncBuiltinESMExports } from "node:module";
 import Database from "better-sqlite3";
-import { expect, it } from "vitest";
+import { expect, it, onTestFinished, vi } from "vitest";
 import { stampOf, statOf } from "../../../pkg/files/disk/read-disk.ts";
 import { problemsOf } from "../../../pkg/files/node/problems.ts";
 import { Disk, FileLog } from "../../support/sqlite/file-members.ts";
@@ -160,3 +161,31 @@ it("FS-13 an entry with a wrong digest stops no sound replica", async () => {
   await write(IN_BLOCK + 20, "next");
   expect([failures, await copy.scrub()]).toEqual([[], [expect.stringMatching(/its digest/)]]);
 });
+
+it.each([
+  ["nothing", undefined],
+  ["an older file", "older"],
+])(
+  "FS-5 a file is written again if an unmount has left %s in its place at once",
+  async (_, text) => {
+    const log = new FileLog();
+    await new Disk(log, { [FILE]: "logged" }).lead();
+    const follower = new Disk(log);
+    const { renameSync } = fs;
+    const rename = vi.spyOn(fs, "renameSync").mockImplementationOnce((from, to) => {
+      renameSync(from, to);
+      fs.rmSync(to);
+      if (text !== undefined) fs.writeFileSync(to, text);
+    });
+    onTestFinished(() => {
+      rename.mockRestore();
+      syncBuiltinESMExports();
+    });
+    syncBuiltinESMExports();
+    await follower.open().idle();
+    // A running member also gets an event, which an unmount does not give.
+    if (text === undefined) follower.stop();
+    await follower.lead();
+    expect(follower.tree()).toEqual({ [FILE]: "logged" });
+  },
+);
