@@ -76,7 +76,12 @@ export class FileMember {
   #ticks = 0;
 
   /** @throws ReplicationError `INVALID` if the settings are, or another member has a listed path */
-  constructor(setup: FilesSetup, host: FilesHost, writers: MemberDeps["writers"]) {
+  constructor(
+    setup: FilesSetup,
+    host: FilesHost,
+    writers: MemberDeps["writers"],
+    repeat: typeof repeatInBackground = repeatInBackground,
+  ) {
     const directory = replicatedFilesDirectory(setup);
     const paths = new ListedPaths(setup);
     // 0.9.0 keeps copies of databases there.
@@ -101,7 +106,7 @@ export class FileMember {
     this.#view = new ReplicaAccess(setup.replica, host);
     this.#changes = new Changes(this.#deps, path.join(directory, "barrier"));
     this.#changes.onEvent = () => this.#publishing?.onEvent();
-    this.#cancelTicks = repeatInBackground(FILE_LIMITS.tickMs, () => this.#onTick());
+    this.#cancelTicks = repeat(FILE_LIMITS.tickMs, () => this.#onTick());
   }
 
   /** The listed paths that the log does not know yet. */

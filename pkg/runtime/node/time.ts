@@ -55,7 +55,7 @@ export function repeatInBackground(intervalMs: number, run: () => void): Cancel 
 
 /** Lets the event loop handle pending I/O. */
 export function nextTurn(): Promise<void> {
-  return new Promise((resolve) => setImmediate(resolve));
+  return new Promise((resolve) => systemTimers.soon(resolve));
 }
 
 /** Runs `run` on the next tick, before the event loop handles new I/O. */
