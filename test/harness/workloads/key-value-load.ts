@@ -2,7 +2,7 @@
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
 import { keyValue } from "../../../examples/key-value/key-value.ts";
-import { openStateMachine, ReplicationError } from "../../../pkg/api/index.ts";
+import { openStateMachine, ReplicationError } from "nornic-replication";
 
 const IN_FLIGHT = 512;
 
