@@ -7,13 +7,23 @@ const MODULE_BYTES = 20_000;
 /** The unused code that an entry point may load, in addition to a share of what it needs. */
 const EXTRA_BYTES = 200_000;
 const EXTRA_SHARE = 0.15;
+/** An entry point may load unused code of these folders, and of those of which it needs this much. */
+const COMMON =
+  /^(\0|pkg\/(base|config|data-dir|replication|runtime|threads|transport|wal|wiring)$)/;
+const AREA_BYTES_MIN = 100_000;
+
+/** The folder or package of a module. The SQL engine counts apart from the rest of the database. */
+const areaOf = (id) =>
+  /.*\/(node_modules\/[^/]+|pkg\/database\/sql|(?:pkg|cmd|test)\/[^/]+)\//.exec(
+    id.replaceAll("\\", "/"),
+  )?.[1] ?? id;
 
 /**
  * @typedef {object} Group - the modules of one chunk
- * @property {string[]} modules
+ * @property {{ id: string, area: string, bytes: number }[]} modules
  * @property {number} bytes
  * @property {Set<Group>} closure - itself, and what it imports directly or indirectly
- * @property {Set<{ spareBytes: number }>} entries - the entry points that load it
+ * @property {Set<{ spareBytes: number, areas: Set<string> }>} entries - the entry points that load it
  * @property {boolean} isFixed - runs a program or imports a package, so no other entry may load it
  */
 
@@ -42,22 +52,42 @@ function loadedSets(chunks, groups) {
   return loaded.values();
 }
 
+function mainAreasOf(groups) {
+  const byArea = Map.groupBy(
+    [...groups].flatMap(({ modules }) => modules),
+    ({ area }) => area,
+  );
+  const isMain = ([, modules]) => sum(modules, ({ bytes }) => bytes) >= AREA_BYTES_MIN;
+  return new Set([...byArea].filter(isMain).map(([area]) => area));
+}
+
+const mayLoad = ({ areas }, { isFixed, modules }) =>
+  !isFixed &&
+  modules.every(({ area, bytes }) => bytes === 0 || COMMON.test(area) || areas.has(area));
+
 /** @returns {Set<Group>} */
 function groupsOf(chunks) {
   const groups = new Map(chunks.map(({ fileName }) => [fileName, { entries: new Set() }]));
   const imports = new Map(chunks.map((chunk) => [chunk.fileName, chunk.imports]));
-  for (const { fileName, moduleIds, code, isEntry } of chunks) {
+  for (const { fileName, modules, code, isEntry } of chunks) {
     const names = new Set([fileName]);
     for (const name of names) for (const next of imports.get(name) ?? []) names.add(next);
     Object.assign(groups.get(fileName), {
-      modules: moduleIds,
+      modules: Object.entries(modules).map(([id, { renderedLength }]) => ({
+        id,
+        area: areaOf(id),
+        bytes: renderedLength,
+      })),
       bytes: code.length,
       closure: new Set([...names].flatMap((name) => groups.get(name) ?? [])),
       isFixed: isEntry || imports.get(fileName).some((one) => !groups.has(one) && !isBuiltin(one)),
     });
   }
   for (const loaded of loadedSets(chunks, groups)) {
-    const entry = { spareBytes: EXTRA_BYTES + EXTRA_SHARE * sum(loaded, (one) => one.bytes) };
+    const entry = {
+      spareBytes: EXTRA_BYTES + EXTRA_SHARE * sum(loaded, (one) => one.bytes),
+      areas: mainAreasOf(loaded),
+    };
     for (const group of loaded) group.entries.add(entry);
   }
   return new Set(groups.values());
@@ -79,7 +109,7 @@ function gainOf(a, b) {
   let gain = a.entries.intersection(b.entries).size * MODULE_BYTES;
   for (const [entry, added] of [...additions(a, b), ...additions(b, a)]) {
     const bytes = sum(added, (one) => one.bytes);
-    if (bytes > entry.spareBytes || added.some((one) => one.isFixed)) return 0;
+    if (bytes > entry.spareBytes || !added.every((one) => mayLoad(entry, one))) return 0;
     gain -= bytes + (added.length - 1) * MODULE_BYTES;
   }
   return isSeparated(a, b) || isSeparated(b, a) ? 0 : gain;
@@ -129,5 +159,7 @@ export function mergeChunks(chunks) {
       if (partner !== undefined) merge(groups, group, partner);
     }
   }
-  return new Map(movable().flatMap(({ modules }, at) => modules.map((id) => [id, `chunk${at}`])));
+  return new Map(
+    movable().flatMap(({ modules }, at) => modules.map(({ id }) => [id, `chunk${at}`])),
+  );
 }

@@ -17,7 +17,7 @@ const builds = fc
   .map((rows) =>
     rows.map(({ bytes, imports, usesPackage }, at) => ({
       fileName: `${at}`,
-      moduleIds: [`${at}`],
+      modules: { [`/pkg/base/${at}`]: { renderedLength: bytes } },
       code: { length: bytes },
       isEntry: at < 5,
       imports: [...imports.filter((to) => to > at).map(String), usesPackage ? "ws" : "node:fs"],
@@ -43,7 +43,7 @@ it("merging adds no import cycle, no package and a bounded amount of code to a s
     fc.property(builds, (chunks) => {
       const moved = mergeChunks(chunks);
       merges += moved.size - new Set(moved.values()).size;
-      const fileOf = (name) => moved.get(name) ?? name;
+      const fileOf = (name) => moved.get(`/pkg/base/${name}`) ?? name;
       for (const { fileName, isEntry, imports } of chunks) {
         for (const name of imports.filter((one) => fileOf(one) !== fileOf(fileName)))
           expect(loadedBy(name, chunks, fileOf).map((one) => one.fileName)).not.toContain(fileName);

@@ -29,7 +29,7 @@ const ON_ONE_THREAD = [
   /^library\/(admin-listener|state-kinds|stopped-nodes)/,
   /^operations\/(doctor|recovery-processes|running-remedies)/,
   /^sqlite\/(adoption-space|application-admin|driver-builds|first-start|guard-file)/,
-  /^sqlite\/(import-export|plain-files|replay|run-only-files|run-start|run-unlisted)/,
+  /^sqlite\/(import-export|plain-files|run-only-files|run-start|run-unlisted)/,
   /^compat\/(application-upgrade|supervised-application)/,
 ];
 

@@ -1,4 +1,4 @@
-import { cpSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
+import { cpSync, existsSync, readFileSync, symlinkSync, writeFileSync } from "node:fs";
 import path from "node:path";
 import { pino } from "pino";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
@@ -40,10 +40,12 @@ function recordModules() {
       if (url.startsWith("file:") && url.includes("/dist/lib/")) require("node:fs").appendFileSync(${JSON.stringify(list)}, url + "\\n");
     });
     inspector.post("Debugger.enable");`);
+  // A chunk that holds only the bundler's own code has no map.
   const loaded = () =>
-    [...new Set(readFileSync(list, "utf8").trim().split("\n"))].flatMap(
-      (url) => readFileSync(new URL(`${url}.map`), "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? [],
-    );
+    [...new Set(readFileSync(list, "utf8").trim().split("\n"))]
+      .map((url) => new URL(`${url}.map`))
+      .filter((map) => existsSync(map))
+      .flatMap((map) => readFileSync(map, "utf8").match(/pkg\/[^"]+\.ts(?=")/g) ?? []);
   return { flags, loaded };
 }
 
