@@ -35,6 +35,8 @@ export function selectSteps(all, args, root) {
   const isOfChange = values.changed || values.since !== undefined;
   if (isOfChange) steps = affectedBy(changedFiles(root, values.since ?? "HEAD"), steps, root);
   if (values.shard !== undefined) steps = shardOf(steps, values.shard);
+  else if (!isOfChange && positionals.length === 0)
+    steps = steps.map((step) => step.abridged ?? step);
   return { ...values, steps };
 }
 

@@ -36,6 +36,7 @@ const PLANTED_BUGS = [
     fault: "leader",
     plant: () => [vi.spyOn(ABORT_RULES, "threwToo").mockReturnValue(false)],
     finding: /the cluster does not serve/,
+    first: 2,
   },
   {
     bug: "a member that keeps its own outcome",
@@ -45,6 +46,7 @@ const PLANTED_BUGS = [
       vi.spyOn(RequestCache.prototype, "wasExecuted").mockReturnValue(false),
     ],
     finding: /the replicas differ|the failed call .* was applied|is lost or moved/,
+    first: 17,
   },
   {
     bug: "survivors that disregard the leader's identity",

@@ -140,7 +140,10 @@ const PLANTED_BUGS = {
   "a holder outlives its lease": () =>
     vi.spyOn(LockOwner.prototype, "lose").mockImplementation(() => {}),
 };
-const FIRST_SEEDS: Record<string, number> = {};
+const FIRST_SEEDS: Record<string, number> = {
+  "writes without a transaction pass held locks": 4,
+  "a holder outlives its lease": 2,
+};
 const SEARCHED_MAX = 40;
 
 describe("the simulation detects a planted bug", () => {
