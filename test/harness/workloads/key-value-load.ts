@@ -1,8 +1,8 @@
 // One node of the key-value example that takes requests as JSON lines: `write`, `count`, `health`.
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
-import { keyValue } from "../../../examples/key-value/key-value.ts";
 import { openStateMachine, ReplicationError } from "nornic-replication";
+import { keyValue } from "../../../examples/key-value/key-value.ts";
 
 const IN_FLIGHT = 512;
 

@@ -164,7 +164,10 @@ export class Node {
     } catch (error) {
       // Another request may have moved a directory, or an unmount may have taken it.
       if (!/^(ENOENT|SQLITE_)/.test(Object(error).code)) throw error;
-      if (!instance.isServing) return this.endInstance();
+      if (!instance.isServing) {
+        this.endInstance();
+        return;
+      }
     }
     const { state } = instance.application;
     const number = instance.hasLostDirectory ? undefined : oracle.record(state);

@@ -32,7 +32,7 @@ function around(prototype, name: string, call: (original, ...args) => unknown): 
 
 /** A reading that leaves the log's version as it is. */
 function unchanged(reader: PathReader, at, stats) {
-  let logged;
+  let logged: ReturnType<LoggedFiles["get"]>;
   const restore = around(LoggedFiles.prototype, "get", (get) => {
     logged = get();
     return logged;
