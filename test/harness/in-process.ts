@@ -2,6 +2,7 @@
 
 import assert from "node:assert/strict";
 import type { ChildProcess } from "node:child_process";
+import { EventEmitter } from "node:events";
 import { cpSync, existsSync, readdirSync, renameSync, rmSync } from "node:fs";
 import path from "node:path";
 import { onTestFinished } from "vitest";
@@ -56,7 +57,8 @@ async function crash({ dataDir }: Config, network: { cut(): void }, stop: () => 
 function run(started: LoadedConfig, load: () => LoadedConfig): Spawned {
   const { config } = started;
   const lines: string[] = [];
-  const destination = { write: (line: string) => void lines.push(line) };
+  const stderr = new EventEmitter().on("data", (line: string) => lines.push(line));
+  const destination = { write: (line: string) => void stderr.emit("data", line) };
   const network = new built.GatedNetwork();
   const signalled = Promise.withResolvers<void>();
   const ready = Promise.withResolvers<Server>();
@@ -88,7 +90,7 @@ function run(started: LoadedConfig, load: () => LoadedConfig): Spawned {
     return ended;
   };
   const handle = {
-    process: { kill: (signal: NodeJS.Signals) => void handle.kill(signal) } as ChildProcess,
+    process: { stderr, kill: (signal: NodeJS.Signals) => void handle.kill(signal) } as ChildProcess,
     exited,
     ready: ready.promise,
     log: () => lines.join(""),
