@@ -178,7 +178,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   // Relays
   "check-files.ts (warning ?": RELAYED,
   "config-reloader.ts logger.log": RELAYED,
-  "serve.ts logger.log": RELAYED,
+  "run-server.ts logger.log": RELAYED,
   "renderProblems([problem])": RELAYED,
   "renderProblems(warnings)": RELAYED,
   "(violation.warning ?": RELAYED,
