@@ -45,7 +45,7 @@ it.each([
 ])("an uncaught error of the entry point %s begins with one readable statement", (name, call) => {
   const program = `require("./dist/lib/${name}.cjs").${call}`;
   const { stderr } = spawnSync(process.execPath, ["-e", program], { cwd: ROOT, encoding: "utf8" });
-  expect(stderr).toMatch(/dist.lib.*:\d+\r?\n +[^;\n]*throw new \w+Error\([^;\n]*;\r?\n/);
+  expect(stderr).toMatch(/dist.lib.*:\d+\r?\n[ \t]+[^;\n]*throw new \w+Error\([^;\n]*;\r?\n/);
 });
 
 describe("dependencies", () => {
