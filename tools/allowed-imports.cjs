@@ -13,6 +13,8 @@ function layers(folder, outside, files, subfolders) {
 }
 
 const BELOW_FILES = "runtime runtime/node replication data-dir threads sqlite";
+const BELOW_FILES_THREAD = `${BELOW_FILES}
+  files/{limits,listed-paths,path-rules,protocol,random-name,unlisted,output,core,disk}`;
 const BELOW_SQLITE = "runtime runtime/node replication threads state-machine";
 
 /**
@@ -63,6 +65,9 @@ module.exports = {
     ["limits", "listed-paths", "path-rules", "protocol", "random-name"],
     ["unlisted", "output", "core", "disk", "thread", "node"],
   ),
+  "pkg/files/thread/shared": BELOW_FILES_THREAD,
+  "pkg/files/thread/follower": `${BELOW_FILES_THREAD} files/thread/shared`,
+  "pkg/files/thread/leader": `${BELOW_FILES_THREAD} files/thread/{shared,follower}`,
   "pkg/supervisor": "runtime replication state-machine/leader-tasks",
   "pkg/admin": "runtime runtime/node replication config",
   "pkg/hrana": "runtime replication/{attempt,errors,client/member-calls} sqlite admin",

@@ -19,7 +19,7 @@ import { hasSqliteHeader } from "../disk/side-files.ts";
 import { FILE_LIMITS } from "../limits.ts";
 import type { FileSettings } from "../listed-paths.ts";
 import type { Leadership, MemberStatus, SendOptions } from "../protocol.ts";
-import type { ListedFile, SetAsideEntry } from "../thread/listing.ts";
+import type { ListedFile, SetAsideEntry } from "../thread/shared/listing.ts";
 import { type FilesThread, startFilesThread } from "../thread/start-thread.ts";
 import { type FilesStatus, problemsOf } from "./problems.ts";
 import { Seeding } from "./seeding.ts";

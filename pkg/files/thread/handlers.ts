@@ -2,9 +2,9 @@ import { type LocalListener, listenLocal } from "../../runtime/node/local-socket
 import { sendSignal } from "../../runtime/node/processes.ts";
 import { ListedPaths } from "../listed-paths.ts";
 import type { FilesHost, FilesSetup, OutputSetup } from "../protocol.ts";
+import { Writers } from "./leader/writers.ts";
 import { FileMember } from "./member.ts";
 import { OutputLinks } from "./output-links.ts";
-import { Writers } from "./writers.ts";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
 

@@ -7,7 +7,7 @@ import Libsql from "libsql";
 import { describe, expect, it, onTestFinished, vi } from "vitest";
 import { FileImage } from "../../../pkg/files/disk/file-image.ts";
 import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
-import { Writers } from "../../../pkg/files/thread/writers.ts";
+import { Writers } from "../../../pkg/files/thread/leader/writers.ts";
 import { seededRandom } from "../../../pkg/simulation/index.ts";
 import { ROOT } from "../../harness/nornicd.ts";
 import { requires } from "../../harness/prerequisites.ts";

@@ -1,6 +1,6 @@
 import { FILE_RULES, type FileRules } from "../../../pkg/files/core/rules.ts";
-import { Changes } from "../../../pkg/files/thread/changes.ts";
-import { PathReader } from "../../../pkg/files/thread/path-reader.ts";
+import { PathReader } from "../../../pkg/files/thread/leader/path-reader.ts";
+import { Changes } from "../../../pkg/files/thread/shared/changes.ts";
 import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.ts";
 import { override } from "../accidents/override.ts";
 import { STORE } from "./application.ts";

@@ -1,10 +1,10 @@
 import { closeSync, fstatSync, openSync, readlinkSync, type Stats } from "node:fs";
 import path from "node:path";
-import type { FileLock } from "../../runtime/index.ts";
-import { takeKernelLock } from "../../runtime/node/kernel-lock.ts";
-import { statOf } from "../disk/read-disk.ts";
-import { type ListedPath, OWN_PREFIX } from "../listed-paths.ts";
-import type { Fault } from "../protocol.ts";
+import type { FileLock } from "../../../runtime/index.ts";
+import { takeKernelLock } from "../../../runtime/node/kernel-lock.ts";
+import { statOf } from "../../disk/read-disk.ts";
+import { type ListedPath, OWN_PREFIX } from "../../listed-paths.ts";
+import type { Fault } from "../../protocol.ts";
 
 export const ABSENT = "absent";
 

@@ -1,13 +1,13 @@
-import { messageOf } from "../../base/message-of.ts";
-import { isDiskRefusal, lowDiskReason } from "../../replication/core/disk-conditions.ts";
-import { isTransientCode, ReplicationError } from "../../replication/errors.ts";
-import { delay } from "../../runtime/index.ts";
-import { systemTimers } from "../../runtime/node/time.ts";
-import { freeBytes } from "../../runtime/node/volume.ts";
-import type { FileChange, FilesEntry } from "../../sqlite/format/files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { Fault } from "../protocol.ts";
-import type { MemberDeps, Stay } from "./deps.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { isDiskRefusal, lowDiskReason } from "../../../replication/core/disk-conditions.ts";
+import { isTransientCode, ReplicationError } from "../../../replication/errors.ts";
+import { delay } from "../../../runtime/index.ts";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { freeBytes } from "../../../runtime/node/volume.ts";
+import type { FileChange, FilesEntry } from "../../../sqlite/format/files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { Fault } from "../../protocol.ts";
+import type { MemberDeps, Stay } from "../shared/deps.ts";
 
 /** FS-12: nothing that follows this change may be acknowledged. */
 export class Unloggable extends Error {}

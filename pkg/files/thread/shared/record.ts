@@ -1,12 +1,12 @@
 /** What this member last wrote or published, by which it tells a local change from an old version. */
 
 import { rmSync } from "node:fs";
-import { systemClock } from "../../runtime/node/time.ts";
-import { sqliteCodeOf } from "../../sqlite/errors.ts";
-import { type Connection, connect, type Statement } from "../../sqlite/file/connection.ts";
-import type { FileContent, FilePath } from "../../sqlite/format/files.ts";
-import type { Stamp } from "../disk/read-disk.ts";
-import { FILE_LIMITS } from "../limits.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { sqliteCodeOf } from "../../../sqlite/errors.ts";
+import { type Connection, connect, type Statement } from "../../../sqlite/file/connection.ts";
+import type { FileContent, FilePath } from "../../../sqlite/format/files.ts";
+import type { Stamp } from "../../disk/read-disk.ts";
+import { FILE_LIMITS } from "../../limits.ts";
 
 export interface RecordedFile {
   readonly index: number;

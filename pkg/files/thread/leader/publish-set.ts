@@ -1,18 +1,18 @@
 import path from "node:path";
-import { messageOf } from "../../base/message-of.ts";
-import { ReplicationError } from "../../replication/errors.ts";
-import { nextTurn } from "../../runtime/node/time.ts";
-import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.ts";
-import { FileImage } from "../disk/file-image.ts";
-import { statOf } from "../disk/read-disk.ts";
-import { filesIn } from "../disk/set-aside.ts";
-import { belongsToDatabase, isApplied, isJournal } from "../disk/side-files.ts";
-import { randomName } from "../random-name.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { nextTurn } from "../../../runtime/node/time.ts";
+import { type FilePath, nameOf, pathBelow } from "../../../sqlite/format/files.ts";
+import { FileImage } from "../../disk/file-image.ts";
+import { statOf } from "../../disk/read-disk.ts";
+import { filesIn } from "../../disk/set-aside.ts";
+import { belongsToDatabase, isApplied, isJournal } from "../../disk/side-files.ts";
+import { randomName } from "../../random-name.ts";
+import { chunkSource } from "../follower/reconciler.ts";
+import type { MemberDeps } from "../shared/deps.ts";
+import type { Place } from "../shared/directories.ts";
+import { Superseded } from "../shared/replica-access.ts";
 import { Cutter } from "./cutter.ts";
-import type { MemberDeps } from "./deps.ts";
-import type { Place } from "./directories.ts";
-import { chunkSource } from "./reconciler.ts";
-import { Superseded } from "./replica-access.ts";
 
 function refuse(code: "NOT_FOUND" | "CONFLICT", cause: string, hint: string): never {
   throw new ReplicationError(code, `nothing was published: ${cause}`, { hint });

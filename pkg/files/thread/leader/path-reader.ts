@@ -2,17 +2,18 @@
 
 import { accessSync, constants, type Stats } from "node:fs";
 import path from "node:path";
-import { systemClock } from "../../runtime/node/time.ts";
-import type { LoggedFile } from "../../sqlite/file/file-tables.ts";
-import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.ts";
-import { unitOf } from "../core/cut.ts";
-import type { Reading } from "../core/view.ts";
-import { describe, FileImage } from "../disk/file-image.ts";
-import { type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.ts";
-import { hasRollbackJournal, isApplied } from "../disk/side-files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { MemberDeps } from "./deps.ts";
-import { LostDirectory, type Place } from "./directories.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import type { LoggedFile } from "../../../sqlite/file/file-tables.ts";
+import { type FileContent, isRegular, nameOf } from "../../../sqlite/format/files.ts";
+import { unitOf } from "../../core/cut.ts";
+import type { Reading } from "../../core/view.ts";
+import { describe, FileImage } from "../../disk/file-image.ts";
+import { type Pause, type Stamp, stampOf, statOf } from "../../disk/read-disk.ts";
+import { hasRollbackJournal, isApplied } from "../../disk/side-files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { MemberDeps } from "../shared/deps.ts";
+import { LostDirectory, type Place } from "../shared/directories.ts";
+import { inodeOf } from "../shared/record.ts";
 import {
   compareFile,
   type FileRead,
@@ -23,7 +24,6 @@ import {
 import { Mappings } from "./mappings.ts";
 import { OpenFiles } from "./open-files.ts";
 import { type Edits, wholeOf } from "./patches.ts";
-import { inodeOf } from "./record.ts";
 import type { Spool } from "./spool.ts";
 import type { Stager } from "./stager.ts";
 

@@ -14,8 +14,8 @@ import {
   writeSync,
 } from "node:fs";
 import path from "node:path";
-import { systemTimers } from "../../runtime/node/time.ts";
-import { FILE_LIMITS } from "../limits.ts";
+import { systemTimers } from "../../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../../limits.ts";
 
 /** Other systems deliver events late, or out of order. */
 export const HAS_ORDERED_EVENTS = process.platform === "linux";

@@ -3,14 +3,14 @@
  * last start are read whole before an instance can use them.
  */
 
-import { hasCode } from "../../runtime/node/system-error.ts";
-import { type FileContent, nameOf } from "../../sqlite/format/files.ts";
-import { FileImage } from "../disk/file-image.ts";
-import { ChangedMeanwhile, type Pause, stampOf } from "../disk/read-disk.ts";
-import type { MemberDeps } from "./deps.ts";
-import { type Place, statPlace } from "./directories.ts";
+import { hasCode } from "../../../runtime/node/system-error.ts";
+import { type FileContent, nameOf } from "../../../sqlite/format/files.ts";
+import { FileImage } from "../../disk/file-image.ts";
+import { ChangedMeanwhile, type Pause, stampOf } from "../../disk/read-disk.ts";
+import type { MemberDeps } from "../shared/deps.ts";
+import { type Place, statPlace } from "../shared/directories.ts";
+import { NO_VERSION } from "../shared/record.ts";
 import { reportMismatch } from "./reconciler.ts";
-import { NO_VERSION } from "./record.ts";
 
 /** In the record: the index of the log's files at the last check. */
 const CHECKED = "checked";

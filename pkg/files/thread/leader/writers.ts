@@ -7,16 +7,17 @@ import {
   sendSignal,
   statusOf,
   threadStatesOf,
-} from "../../runtime/node/processes.ts";
-import { systemClock } from "../../runtime/node/time.ts";
-import { FILE_LIMITS } from "../limits.ts";
+} from "../../../runtime/node/processes.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { WriterProcesses } from "../shared/deps.ts";
 
 /** Until it has executed its program, a new process has its parent's environment. */
 const YOUNG_MS = 1_000;
 const POLL_MS = 0.05;
 const SLEEP = new Int32Array(new SharedArrayBuffer(4));
 
-export class Writers {
+export class Writers implements WriterProcesses {
   /** The first process of the instance, which leads its session. */
   instancePid: number | undefined;
   readonly #mark: string;
@@ -46,11 +47,6 @@ export class Writers {
     return all.filter((pid) => this.#known.get(pid)?.isWriter);
   }
 
-  /**
-   * Stops those that run, and waits for their threads.
-   * @param stopped - receives what was signalled, and must get SIGCONT
-   * @param isThorough - also waits for a thread that is blocked in the kernel, whose write may not have ended
-   */
   suspend(stopped: Set<number>, isThorough: boolean): void {
     const stop = (target: number): boolean => sendSignal(target, "SIGSTOP");
     if (!this.#hasProc && this.instancePid && stop(-this.instancePid))

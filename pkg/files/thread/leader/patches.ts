@@ -1,15 +1,15 @@
 /** Turns what a cut has read of a file into changes against its logged version. */
 
-import { chunkCount, sumOf } from "../../sqlite/format/file-digest.ts";
+import { chunkCount, sumOf } from "../../../sqlite/format/file-digest.ts";
 import {
   chunkAt,
   FILE_BLOCK_BYTES,
   FILE_CHUNK_BYTES,
   type FileContent,
   type FilePatch,
-} from "../../sqlite/format/files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { ReplicaAccess } from "./replica-access.ts";
+} from "../../../sqlite/format/files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { ReplicaAccess } from "../shared/replica-access.ts";
 import type { Spool, Spooled } from "./spool.ts";
 
 /** A range costs about this much in an entry, so a shorter gap is sent too. */

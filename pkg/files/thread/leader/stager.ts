@@ -1,14 +1,14 @@
 /** Sends the chunks of large files beside the cuts, so that the cut which takes one is quick. */
 
 import type { Stats } from "node:fs";
-import { delay } from "../../runtime/index.ts";
-import { systemClock, systemTimers } from "../../runtime/node/time.ts";
-import { chunkCount, hashOf } from "../../sqlite/format/file-digest.ts";
-import { FILE_CHUNK_BYTES } from "../../sqlite/format/files.ts";
-import { FileImage } from "../disk/file-image.ts";
-import { type Pause, statOf } from "../disk/read-disk.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { MemberDeps } from "./deps.ts";
+import { delay } from "../../../runtime/index.ts";
+import { systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import { chunkCount, hashOf } from "../../../sqlite/format/file-digest.ts";
+import { FILE_CHUNK_BYTES } from "../../../sqlite/format/files.ts";
+import { FileImage } from "../../disk/file-image.ts";
+import { type Pause, statOf } from "../../disk/read-disk.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { MemberDeps } from "../shared/deps.ts";
 import { checkSpace, Publisher, type Sending } from "./publisher.ts";
 
 /** Above the resolution of a file's times, where they have fractions of a second. */

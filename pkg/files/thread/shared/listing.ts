@@ -1,9 +1,9 @@
 import path from "node:path";
-import type { LoggedFiles } from "../../sqlite/file/file-tables.ts";
-import { type FileContent, nameOf } from "../../sqlite/format/files.ts";
-import { statOf } from "../disk/read-disk.ts";
-import { filesIn, type SetAside } from "../disk/set-aside.ts";
-import { visibleFiles } from "../disk/visible-files.ts";
+import type { LoggedFiles } from "../../../sqlite/file/file-tables.ts";
+import { type FileContent, nameOf } from "../../../sqlite/format/files.ts";
+import { statOf } from "../../disk/read-disk.ts";
+import { filesIn, type SetAside } from "../../disk/set-aside.ts";
+import { visibleFiles } from "../../disk/visible-files.ts";
 
 export interface ListedFile extends Pick<FileContent, "kind" | "size" | "mode" | "mtimeMs"> {
   readonly path: string;

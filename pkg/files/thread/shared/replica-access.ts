@@ -1,6 +1,6 @@
-import { type Connection, connect } from "../../sqlite/file/connection.ts";
-import { LoggedFiles } from "../../sqlite/file/file-tables.ts";
-import type { FilesHost } from "../protocol.ts";
+import { type Connection, connect } from "../../../sqlite/file/connection.ts";
+import { LoggedFiles } from "../../../sqlite/file/file-tables.ts";
+import type { FilesHost } from "../../protocol.ts";
 
 /** The replica, the log's version or a directory has changed under an operation, which begins again. */
 export class Superseded extends Error {}

@@ -2,12 +2,12 @@
 
 import { readdirSync, type Stats } from "node:fs";
 import path from "node:path";
-import { ReplicationError } from "../../replication/errors.ts";
-import { type FilePath, nameOf, pathBelow } from "../../sqlite/format/files.ts";
-import { unitOf } from "../core/cut.ts";
-import { mountIdOf, readMounts } from "../disk/mounts.ts";
-import { statOf } from "../disk/read-disk.ts";
-import { isInside, type ListedPaths } from "../listed-paths.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { type FilePath, nameOf, pathBelow } from "../../../sqlite/format/files.ts";
+import { unitOf } from "../../core/cut.ts";
+import { mountIdOf, readMounts } from "../../disk/mounts.ts";
+import { statOf } from "../../disk/read-disk.ts";
+import { isInside, type ListedPaths } from "../../listed-paths.ts";
 import type { FileRecord } from "./record.ts";
 import { ABSENT, Root } from "./root.ts";
 

@@ -1,8 +1,8 @@
-import { systemClock } from "../../runtime/node/time.ts";
-import { belongsToDatabase } from "../disk/side-files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import { attempt } from "../unlisted/record.ts";
-import type { Directories } from "./directories.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { belongsToDatabase } from "../../disk/side-files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import { attempt } from "../../unlisted/record.ts";
+import type { Directories } from "../shared/directories.ts";
 import type { OpenFiles } from "./open-files.ts";
 
 /** FS-4: the listed files that the instance can change through memory, which gives no event. */

@@ -1,28 +1,28 @@
 /** While the disk is the application's: takes cuts for those who wait, and after any change. */
 
-import { invariant } from "../../base/index.ts";
-import { messageOf } from "../../base/message-of.ts";
-import { isDiskRefusal } from "../../replication/core/disk-conditions.ts";
-import { ReplicationError } from "../../replication/errors.ts";
-import { type Cancel, delay } from "../../runtime/index.ts";
-import { nextTurn, systemClock, systemTimers } from "../../runtime/node/time.ts";
-import { CorruptFiles } from "../../sqlite/file/file-tables.ts";
-import { isRegular, nameOf } from "../../sqlite/format/files.ts";
-import { type Cut, unitOf } from "../core/cut.ts";
-import { FileImage } from "../disk/file-image.ts";
-import { stampOf, statOf } from "../disk/read-disk.ts";
-import { belongsToDatabase } from "../disk/side-files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { Changes } from "./changes.ts";
+import { invariant } from "../../../base/index.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { isDiskRefusal } from "../../../replication/core/disk-conditions.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { type Cancel, delay } from "../../../runtime/index.ts";
+import { nextTurn, systemClock, systemTimers } from "../../../runtime/node/time.ts";
+import { CorruptFiles } from "../../../sqlite/file/file-tables.ts";
+import { isRegular, nameOf } from "../../../sqlite/format/files.ts";
+import { type Cut, unitOf } from "../../core/cut.ts";
+import { FileImage } from "../../disk/file-image.ts";
+import { stampOf, statOf } from "../../disk/read-disk.ts";
+import { belongsToDatabase } from "../../disk/side-files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { Following } from "../follower/following.ts";
+import type { Changes } from "../shared/changes.ts";
+import type { MemberDeps, Stay } from "../shared/deps.ts";
+import { LostDirectory, type Place } from "../shared/directories.ts";
+import { doubted, stampToRecord } from "../shared/record.ts";
+import { Superseded } from "../shared/replica-access.ts";
+import { sharedFault } from "../shared/root.ts";
 import { Cutter, type TakenCut } from "./cutter.ts";
-import type { MemberDeps, Stay } from "./deps.ts";
-import { LostDirectory, type Place } from "./directories.ts";
-import type { Following } from "./following.ts";
 import type { PathReading } from "./path-reader.ts";
 import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.ts";
-import { doubted, stampToRecord } from "./record.ts";
-import { Superseded } from "./replica-access.ts";
-import { sharedFault } from "./root.ts";
 import { Stager } from "./stager.ts";
 
 /**

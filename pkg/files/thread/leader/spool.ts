@@ -1,10 +1,10 @@
 import { closeSync, openSync, rmSync, writeFileSync } from "node:fs";
 import path from "node:path";
-import { FULL } from "../../replication/core/disk-conditions.ts";
-import { ReplicationError } from "../../replication/errors.ts";
-import { codeOf } from "../../runtime/node/system-error.ts";
-import { readAt } from "../disk/read-disk.ts";
-import { FILE_LIMITS } from "../limits.ts";
+import { FULL } from "../../../replication/core/disk-conditions.ts";
+import { ReplicationError } from "../../../replication/errors.ts";
+import { codeOf } from "../../../runtime/node/system-error.ts";
+import { readAt } from "../../disk/read-disk.ts";
+import { FILE_LIMITS } from "../../limits.ts";
 
 export type Spooled = Buffer | readonly [position: number, length: number];
 

@@ -1,10 +1,20 @@
-import type { SetAside } from "../disk/set-aside.ts";
-import type { Fault, FilesHost, Transfer } from "../protocol.ts";
+import type { SetAside } from "../../disk/set-aside.ts";
+import type { Fault, FilesHost, Transfer } from "../../protocol.ts";
 import type { Directories } from "./directories.ts";
 import type { PowerLoss } from "./power-loss.ts";
 import type { FileRecord } from "./record.ts";
 import type { ReplicaAccess } from "./replica-access.ts";
-import type { Writers } from "./writers.ts";
+
+/** The processes that may write the listed files. */
+export interface WriterProcesses {
+  pids(): number[];
+  /**
+   * Stops those that run, and waits for their threads.
+   * @param stopped - receives what was signalled, and must get SIGCONT
+   * @param isThorough - also waits for a thread that is blocked in the kernel, whose write may not have ended
+   */
+  suspend(stopped: Set<number>, isThorough: boolean): void;
+}
 
 /** What outlasts the phases of a member. */
 export interface MemberDeps {
@@ -14,7 +24,7 @@ export interface MemberDeps {
   readonly record: FileRecord;
   readonly powerLoss: PowerLoss;
   readonly setAside: SetAside;
-  readonly writers: Pick<Writers, "pids" | "suspend">;
+  readonly writers: WriterProcesses;
   /** By the path on the disk. */
   readonly faults: Map<string, Fault>;
   readonly progress: { transfer: Transfer | null; longestSuspensionMs: number };

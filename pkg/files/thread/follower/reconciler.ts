@@ -2,18 +2,18 @@
 
 import { readdirSync, renameSync, type Stats } from "node:fs";
 import path from "node:path";
-import { invariant } from "../../base/index.ts";
-import { messageOf } from "../../base/message-of.ts";
-import { systemClock } from "../../runtime/node/time.ts";
-import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.ts";
-import { type FileContent, isRegular, nameOf } from "../../sqlite/format/files.ts";
-import { planPath, type Step } from "../core/plan.ts";
-import type { Content, Phase, Version } from "../core/view.ts";
-import { describe, FileImage } from "../disk/file-image.ts";
-import { patchStates, stateOf } from "../disk/patch-states.ts";
-import { ChangedMeanwhile, type Pause, type Stamp, stampOf, statOf } from "../disk/read-disk.ts";
-import { isApplied, isJournal } from "../disk/side-files.ts";
-import { visibleFile } from "../disk/visible-files.ts";
+import { invariant } from "../../../base/index.ts";
+import { messageOf } from "../../../base/message-of.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { CorruptFiles, type LoggedFile } from "../../../sqlite/file/file-tables.ts";
+import { type FileContent, isRegular, nameOf } from "../../../sqlite/format/files.ts";
+import { planPath, type Step } from "../../core/plan.ts";
+import type { Content, Phase, Version } from "../../core/view.ts";
+import { describe, FileImage } from "../../disk/file-image.ts";
+import { patchStates, stateOf } from "../../disk/patch-states.ts";
+import { ChangedMeanwhile, type Pause, type Stamp, stampOf, statOf } from "../../disk/read-disk.ts";
+import { isApplied, isJournal } from "../../disk/side-files.ts";
+import { visibleFile } from "../../disk/visible-files.ts";
 import {
   type ChunkSource,
   createParents,
@@ -21,12 +21,12 @@ import {
   removeContent,
   setAttributes,
   writeContent,
-} from "../disk/write-disk.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { MemberDeps, Stay } from "./deps.ts";
-import { InvalidName, type Place, statPlace } from "./directories.ts";
-import { doubted, NO_VERSION, type RecordedFile, stampToRecord } from "./record.ts";
-import { Superseded } from "./replica-access.ts";
+} from "../../disk/write-disk.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { MemberDeps, Stay } from "../shared/deps.ts";
+import { InvalidName, type Place, statPlace } from "../shared/directories.ts";
+import { doubted, NO_VERSION, type RecordedFile, stampToRecord } from "../shared/record.ts";
+import { Superseded } from "../shared/replica-access.ts";
 
 /** A smaller file is replaced at once. */
 const IN_PLACE_BYTES_MIN = 64 * 1024;

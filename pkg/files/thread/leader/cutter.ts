@@ -1,30 +1,30 @@
 /** Performs the steps of a cut, and logs what it holds. */
 
 import { getHeapStatistics } from "node:v8";
-import { invariant } from "../../base/index.ts";
-import { isDiskRefusal } from "../../replication/core/disk-conditions.ts";
-import { collectThisThread } from "../../runtime/node/garbage-collection.ts";
-import { nextTurn, systemClock } from "../../runtime/node/time.ts";
-import { CorruptFiles, type LoggedFile } from "../../sqlite/file/file-tables.ts";
+import { invariant } from "../../../base/index.ts";
+import { isDiskRefusal } from "../../../replication/core/disk-conditions.ts";
+import { collectThisThread } from "../../../runtime/node/garbage-collection.ts";
+import { nextTurn, systemClock } from "../../../runtime/node/time.ts";
+import { CorruptFiles, type LoggedFile } from "../../../sqlite/file/file-tables.ts";
 import {
   chunksOf,
   type FileContent,
   type FilesEntry,
   isRegular,
   nameOf,
-} from "../../sqlite/format/files.ts";
-import { type Cut, newCut, stepCut } from "../core/cut.ts";
-import { type Growth, pastLimits } from "../core/growth.ts";
-import { ChangedMeanwhile, isPaged, type Pause } from "../disk/read-disk.ts";
-import { belongsToDatabase } from "../disk/side-files.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { Fault } from "../protocol.ts";
-import type { MemberDeps } from "./deps.ts";
-import { LostDirectory, type Place, statPlace } from "./directories.ts";
+} from "../../../sqlite/format/files.ts";
+import { type Cut, newCut, stepCut } from "../../core/cut.ts";
+import { type Growth, pastLimits } from "../../core/growth.ts";
+import { ChangedMeanwhile, isPaged, type Pause } from "../../disk/read-disk.ts";
+import { belongsToDatabase } from "../../disk/side-files.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { Fault } from "../../protocol.ts";
+import type { MemberDeps } from "../shared/deps.ts";
+import { LostDirectory, type Place, statPlace } from "../shared/directories.ts";
+import { Superseded } from "../shared/replica-access.ts";
 import { type KnownBlocks, partsOf, wholeOf } from "./patches.ts";
 import { PathReader, type PathReading, type ReadContext } from "./path-reader.ts";
 import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.ts";
-import { Superseded } from "./replica-access.ts";
 import { Spool } from "./spool.ts";
 import type { Stager } from "./stager.ts";
 

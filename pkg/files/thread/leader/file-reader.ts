@@ -1,19 +1,19 @@
 /** Reads what has changed in one regular file: by its WAL file, from its former end, or whole. */
 
-import { chunkCount, hashOf } from "../../sqlite/format/file-digest.ts";
+import { chunkCount, hashOf } from "../../../sqlite/format/file-digest.ts";
 import {
   FILE_BLOCK_BYTES,
   FILE_CHUNK_BYTES,
   type FileContent,
   nameOf,
-} from "../../sqlite/format/files.ts";
-import { describe, type FileImage } from "../disk/file-image.ts";
-import type { Pause } from "../disk/read-disk.ts";
-import { belongsToDatabase } from "../disk/side-files.ts";
-import type { WalCursor } from "../disk/wal-file.ts";
-import { FILE_LIMITS } from "../limits.ts";
-import type { MemberDeps } from "./deps.ts";
-import type { Place } from "./directories.ts";
+} from "../../../sqlite/format/files.ts";
+import { describe, type FileImage } from "../../disk/file-image.ts";
+import type { Pause } from "../../disk/read-disk.ts";
+import { belongsToDatabase } from "../../disk/side-files.ts";
+import type { WalCursor } from "../../disk/wal-file.ts";
+import { FILE_LIMITS } from "../../limits.ts";
+import type { MemberDeps } from "../shared/deps.ts";
+import type { Place } from "../shared/directories.ts";
 import { type Edits, rangesOf } from "./patches.ts";
 import { checkSpace } from "./publisher.ts";
 import type { Spool } from "./spool.ts";

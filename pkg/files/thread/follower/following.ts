@@ -1,12 +1,12 @@
 /** Gives the disk the log's files. Each pass leaves it at one cut. */
 
-import { nextTurn, systemClock } from "../../runtime/node/time.ts";
-import { type FileTotals, nameOf, pathBelow } from "../../sqlite/format/files.ts";
-import { unitOf } from "../core/cut.ts";
-import { isPaged, statOf } from "../disk/read-disk.ts";
-import type { Changes } from "./changes.ts";
-import type { MemberDeps, Stay } from "./deps.ts";
-import type { Place } from "./directories.ts";
+import { nextTurn, systemClock } from "../../../runtime/node/time.ts";
+import { type FileTotals, nameOf, pathBelow } from "../../../sqlite/format/files.ts";
+import { unitOf } from "../../core/cut.ts";
+import { isPaged, statOf } from "../../disk/read-disk.ts";
+import type { Changes } from "../shared/changes.ts";
+import type { MemberDeps, Stay } from "../shared/deps.ts";
+import type { Place } from "../shared/directories.ts";
 import { type Attempt, reconcile } from "./reconciler.ts";
 
 const WORK_MS_PER_PAUSE = 5;

@@ -1,6 +1,6 @@
 import { readFileSync } from "node:fs";
 import { uptime } from "node:os";
-import { systemClock } from "../../runtime/node/time.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
 import type { FileRecord } from "./record.ts";
 
 /** Longer than the kernel keeps a written page only in memory. */

@@ -2,13 +2,13 @@
 
 import { readdirSync, rmSync, type Stats } from "node:fs";
 import path from "node:path";
-import { codeOf } from "../../runtime/node/system-error.ts";
-import { systemClock } from "../../runtime/node/time.ts";
-import { type FileContent, nameOf } from "../../sqlite/format/files.ts";
-import { unitOf } from "../core/cut.ts";
-import { type Pause, SIDE_FILES, type Stamp, stampOf, statOf } from "../disk/read-disk.ts";
-import { isApplied } from "../disk/side-files.ts";
-import { TEMPORARY_PREFIX } from "../disk/write-disk.ts";
+import { codeOf } from "../../../runtime/node/system-error.ts";
+import { systemClock } from "../../../runtime/node/time.ts";
+import { type FileContent, nameOf } from "../../../sqlite/format/files.ts";
+import { unitOf } from "../../core/cut.ts";
+import { type Pause, SIDE_FILES, type Stamp, stampOf, statOf } from "../../disk/read-disk.ts";
+import { isApplied } from "../../disk/side-files.ts";
+import { TEMPORARY_PREFIX } from "../../disk/write-disk.ts";
 import type { MemberDeps } from "./deps.ts";
 import { LostDirectory, type Place, statPlace } from "./directories.ts";
 import { HAS_ORDERED_EVENTS, Watcher } from "./watcher.ts";

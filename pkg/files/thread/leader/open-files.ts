@@ -1,5 +1,5 @@
 import { constants, readdirSync, readFileSync, readlinkSync } from "node:fs";
-import { SEQUENTIAL_FLAGS } from "../output/protocol.ts";
+import { SEQUENTIAL_FLAGS } from "../../output/protocol.ts";
 
 const { O_WRONLY, O_RDWR, O_APPEND } = constants;
 
