@@ -47,7 +47,7 @@ const onlyRead = (places: Places | undefined, one: Footprint): Places =>
 
 type Rule = (one: Footprint, concurrent: Footprint, history: History) => Places;
 
-/** The rows of the table in docs/concepts/conflicts.md. */
+/** The exceptions in docs/concepts/conflicts.md. */
 export const EXCEPTIONS = {
   "mixed order": (one, other) =>
     union(
