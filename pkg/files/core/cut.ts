@@ -27,8 +27,8 @@ export interface Cut<R extends Reading = Reading> {
   readonly readings: Map<string, R>;
   /** The paths whose change no reading has. Those of a stable cut belong to the next one. */
   readonly unread: Set<string>;
-  /** The files that an outside process keeps changing. It outlasts the cut. */
-  readonly restless: Set<string>;
+  /** The files that an outside process keeps changing. The next cut begins with them. */
+  readonly externallyModified: Set<string>;
   /** The last path of the last round. */
   last: string | undefined;
   rounds: number;
@@ -52,13 +52,13 @@ export interface CutInput {
 
 export function newCut<R extends Reading>(
   pending: Iterable<string>,
-  restless: Set<string>,
+  externallyModified: Iterable<string>,
 ): Cut<R> {
   return {
     phase: "new",
     readings: new Map(),
     unread: new Set(pending),
-    restless,
+    externallyModified: new Set(externallyModified),
     last: undefined,
     rounds: 0,
     suspensions: 0,
@@ -71,14 +71,14 @@ export const unitOf = (path: string): string => path.replace(/(?<=[^/])-(wal|shm
 const followedOf = (path: string): string => path.replace(/(?<=[^/])-(wal|shm)$/, "");
 
 export function stepCut(cut: Cut, input: CutInput, rules: FileRules = FILE_RULES): CutStep {
-  const { phase, readings, unread, restless } = cut;
+  const { phase, readings, unread, externallyModified } = cut;
   invariant(phase !== "stable", "a stable cut takes no step");
   for (const path of input.changed) unread.add(path);
   if (phase === "new") return unread.size === 0 ? finish(cut, input) : read(cut, "reading", input);
   if (phase === "suspending") return read(cut, "suspended", input);
   for (const [path, { isTorn }] of readings) if (isTorn) unread.add(path);
   const disturbing = [...unread].filter(
-    (path) => !rules.isExcused(restless.has(unitOf(path)), phase === "suspended"),
+    (path) => !rules.isExcused(externallyModified.has(unitOf(path)), phase === "suspended"),
   );
   const units = new Set(disturbing.map(followedOf));
   const followed = cut.last !== undefined && readings.get(cut.last)?.isFollowed ? cut.last : "";
@@ -99,12 +99,12 @@ function suspend(cut: Cut): CutStep {
 /** What first changes after the first suspended round has nothing of the instance, and is not counted. */
 function countDisturbances(cut: Cut, paths: readonly string[]): void {
   cut.disturbances ??= new Map([...cut.readings.keys()].map((path) => [unitOf(path), 0]));
-  const { disturbances, restless } = cut;
+  const { disturbances, externallyModified } = cut;
   for (const unit of new Set(paths.map(unitOf))) {
     const before = disturbances.get(unit);
     if (before === undefined) continue;
     disturbances.set(unit, before + 1);
-    if (before + 1 >= ROUNDS_MAX) restless.add(unit);
+    if (before + 1 >= ROUNDS_MAX) externallyModified.add(unit);
   }
 }
 
@@ -127,13 +127,13 @@ function read(cut: Cut, phase: CutPhase, { canFollow }: CutInput): CutStep {
  * has every change of the suspended instance. A database that was read in that way would be corrupt.
  */
 function finish(cut: Cut, { isDatabase }: CutInput): CutStep {
-  const { readings, unread, restless } = cut;
+  const { readings, unread, externallyModified } = cut;
   const isSound = (path: string): boolean => readings.get(followedOf(path))?.isFollowed === true;
   const unsettled = new Set([...unread].filter((path) => !isSound(path)).map(unitOf));
   const unusable: [string, Reading][] = [];
-  for (const [path, reading] of unsettled.size + restless.size > 0 ? readings : []) {
+  for (const [path, reading] of unsettled.size + externallyModified.size > 0 ? readings : []) {
     const unit = unitOf(path);
-    if (!unsettled.has(unit)) restless.delete(unit);
+    if (!unsettled.has(unit)) externallyModified.delete(unit);
     else if (reading.kind === "interrupted" || isDatabase(unit)) unusable.push([path, reading]);
   }
   if (unusable.length > 0 && cut.suspensions < SUSPENSIONS_MAX) return suspend(cut);

@@ -31,8 +31,8 @@ export const FILE_RULES = {
   },
 
   /** FS-4: only a suspension shows that a change is still an outside program's, and not the instance's. */
-  isExcused(isRestless: boolean, isSuspended: boolean): boolean {
-    return isRestless && isSuspended;
+  isExcused(isExternallyModified: boolean, isSuspended: boolean): boolean {
+    return isExternallyModified && isSuspended;
   },
 
   /** FS-4: an outside process, which no suspension stops, must not hold up a cut. */

@@ -1,8 +1,8 @@
 /** What the decisions know about a path, a reading and a start. */
 
 export interface Content {
-  /** Equal for equal content. */
-  readonly data: string;
+  /** Equal for equal content. A symbol stands for content that is no version of the log. */
+  readonly data: string | symbol;
   /** The permission bits and the modification time. */
   readonly attributes: string;
 }

@@ -60,12 +60,15 @@ export function isPaged(stats: Stats | undefined): stats is Stats {
 
 /** Changes with the file, and with its WAL file. */
 export interface Stamp {
+  /** Only for comparisons. */
   readonly text: string;
+  /** Undefined for a directory, or a missing path. */
+  readonly inode?: number;
   /** Within the resolution of this time, a further change could leave the text as it is. */
   readonly changedMs: number;
 }
 
-const NO_STAMP: Stamp = { text: "none", changedMs: 0 };
+export const NO_STAMP: Stamp = { text: "none", changedMs: 0 };
 
 export function stampOf(file: string, stats: Stats | undefined): Stamp {
   if (stats === undefined) return NO_STAMP;
@@ -75,5 +78,5 @@ export function stampOf(file: string, stats: Stats | undefined): Stamp {
   // SQLite's open of a WAL file as root changes its ctime.
   const parts = all.map(({ size, ino, mtimeMs }) => `${size} ${ino} ${mtimeMs}`);
   const changedMs = Math.max(...all.map(({ mtimeMs }) => mtimeMs));
-  return { text: [parts.join(), stats.ctimeMs].join(" "), changedMs };
+  return { text: [parts.join(), stats.ctimeMs].join(" "), inode: stats.ino, changedMs };
 }

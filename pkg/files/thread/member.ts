@@ -28,8 +28,9 @@ import { Changes } from "./shared/changes.ts";
 import type { MemberDeps, Stay } from "./shared/deps.ts";
 import { Directories, LostDirectory, type Place } from "./shared/directories.ts";
 import { type ListedFile, listLogged, listSetAside, type SetAsideEntry } from "./shared/listing.ts";
+import { PathStates } from "./shared/path-states.ts";
 import { PowerLoss } from "./shared/power-loss.ts";
-import { FileRecord, stampToRecord } from "./shared/record.ts";
+import { FileRecord, isRacy, writtenAs } from "./shared/record.ts";
 import { ReplicaAccess, Superseded } from "./shared/replica-access.ts";
 import { type Root, sharedFault } from "./shared/root.ts";
 
@@ -83,7 +84,7 @@ export class FileMember {
     repeat: typeof repeatInBackground = repeatInBackground,
   ) {
     const directory = replicatedFilesDirectory(setup);
-    const paths = new ListedPaths(setup);
+    const listed = new ListedPaths(setup);
     // 0.9.0 keeps copies of databases there.
     rmSync(path.join(directory, "copies"), { recursive: true, force: true });
     mkdirSync(directory, { recursive: true, mode: 0o700 });
@@ -95,11 +96,11 @@ export class FileMember {
       writers,
       directory,
       reserveBytes: setup.reserveBytes,
-      directories: new Directories(paths, record),
+      directories: new Directories(listed, record),
       replica: new ReplicaAccess(setup.replica, host),
       powerLoss: new PowerLoss(record, aliveMs),
       setAside: new SetAside(setAsideFilesDirectory(setup)),
-      faults: new Map(),
+      paths: new PathStates(),
       progress: { transfer: null, longestSuspensionMs: 0 },
     };
     this.#replicaFile = setup.replica;
@@ -227,11 +228,11 @@ export class FileMember {
    * @returns how many files this member has set aside since it started
    */
   async drain({ scans }: { readonly scans: boolean }): Promise<number> {
-    const { faults, setAside } = this.#deps;
+    const { paths, setAside } = this.#deps;
     const state = this.#state;
     // Space may have returned, or a file that was set aside may have been in the way.
     const retry = (): void => {
-      for (const file of faults.keys()) if (!file.includes("\0")) this.#changes.report(file);
+      for (const file of paths.having("fault")) this.#changes.report(file);
     };
     if (state?.phase === "running") {
       if (scans) await state.publishing.scan();
@@ -253,7 +254,7 @@ export class FileMember {
     const replica = new ReplicaAccess(this.#replicaFile, this.#deps.host);
     this.#publications.add(replica);
     try {
-      return await publishSet({ ...this.#deps, replica, faults: new Map() }, set, names);
+      return await publishSet({ ...this.#deps, replica, paths: new PathStates() }, set, names);
     } finally {
       this.#publications.delete(replica);
       replica.close();
@@ -267,10 +268,10 @@ export class FileMember {
   }
 
   async status(): Promise<MemberStatus> {
-    const { directories, progress, setAside } = this.#deps;
+    const { directories, paths, progress, setAside } = this.#deps;
     const { count, bytes } = (await this.#view.open()).totals();
     let [pending, oldest, sinceMs] = [0, "", systemClock.monotonicMs()];
-    for (const one of this.#changes.waiting()) {
+    for (const one of paths.waiting()) {
       pending += 1;
       if (one[1] < sinceMs) [oldest, sinceMs] = one;
     }
@@ -278,7 +279,7 @@ export class FileMember {
     const faults: Fault[] = [];
     const faultCounts: Partial<Record<Fault["kind"], number>> = {};
     const shared = directories.roots.filter(({ isShared }) => isShared).map(sharedFault);
-    for (const { kind, path, cause, isCorrupt } of [...shared, ...this.#deps.faults.values()]) {
+    for (const { kind, path, cause, isCorrupt } of [...shared, ...paths.faults()]) {
       faultCounts[kind] = (faultCounts[kind] ?? 0) + 1;
       if (faultCounts[kind] <= FILE_LIMITS.namedMax)
         faults.push({ kind, path, cause, ...(isCorrupt && { isCorrupt }) });
@@ -329,7 +330,7 @@ export class FileMember {
     only?: readonly string[],
   ): State {
     this.suspend();
-    this.#deps.faults.clear();
+    this.#deps.paths.forgetFaults();
     const controller = new AbortController();
     const stay = { term, source: randomName(), signal: controller.signal };
     const following = new Following(this.#deps, this.#changes, stay, only);
@@ -371,13 +372,14 @@ export class FileMember {
     });
     record.atOnce(() => {
       for (const [{ at, stamp, content }, version] of taken?.logged ?? [])
-        if (version && content) record.set(at, { ...version, stamp: stampToRecord(stamp, readMs) });
+        if (version && content)
+          record.set(at, writtenAs(version, stamp, { needsRecheck: isRacy(stamp, readMs) }));
     });
   }
 
   /** FS-11: decides all listed paths together, and leaves pending what the first cut publishes. */
   async #prepare({ following }: State): Promise<ReturnType<typeof planStart>> {
-    const { directories, faults, powerLoss, record, replica } = this.#deps;
+    const { directories, paths, powerLoss, record, replica } = this.#deps;
     following.seenIndex = undefined;
     following.noteLog();
     this.#changes.poll({ withMounts: true });
@@ -404,18 +406,18 @@ export class FileMember {
     const edited: Place[] = [];
     for (let passes = 0; plan !== "disk" && passes < PASSES_MAX; passes += 1) {
       for (const at of await following.pass("starting", true)) edited.push(at);
-      if (this.#changes.pending.size === 0) break;
+      if (paths.pending().length === 0) break;
     }
     for (const root of directories.roots) root.renewLock();
     this.#changes.poll({ withMounts: true });
     // FS-5: the first cut would take what the other directory lacks for deleted.
     if (this.#changes.replacements > replacements) throw new Superseded("a directory was replaced");
     directories.refuseShared();
-    const [restless] = this.#changes.pending.keys();
-    const fault = [...faults.values()].find(({ kind }) => kind === "unwritable");
+    const [changing] = paths.pending();
+    const fault = paths.faults().find(({ kind }) => kind === "unwritable");
     if (fault) throw new Error(`${fault.path} cannot be written: ${fault.cause}`);
     this.#refuseSkipped();
-    if (restless) throw new Error(`${restless} cannot be written: it keeps changing`);
+    if (changing) throw new Error(`${changing} cannot be written: it keeps changing`);
     for (const { file } of edited) this.#changes.report(file);
     this.#settle(true);
     return plan;
@@ -423,7 +425,7 @@ export class FileMember {
 
   /** FS-12: a path that could not be compared may differ from the log. */
   #refuseSkipped(): void {
-    const fault = this.#deps.faults.values().find(({ kind }) => kind === "skipped");
+    const fault = this.#deps.paths.faults().find(({ kind }) => kind === "skipped");
     if (fault) throw unloggablePath(fault);
   }
 
@@ -439,10 +441,11 @@ export class FileMember {
 
   /** After an unclean end, nothing that differs may stay, or a later start would publish it alone. */
   async #follow({ following }: State, isForced: boolean): Promise<void> {
+    const { paths } = this.#deps;
     const isUnclean = this.#lastInstance() !== undefined;
     await following.pass("idle", isForced || isUnclean);
-    const isWritten = ![...this.#deps.faults.values()].some(({ kind }) => kind === "unwritable");
-    if (this.#changes.pending.size > 0) return;
+    const isWritten = !paths.faults().some(({ kind }) => kind === "unwritable");
+    if (paths.pending().length > 0) return;
     this.#settle(false);
     if (isUnclean && isWritten) this.#setUnclean(undefined);
   }

@@ -7,7 +7,7 @@ import { expect, it, onTestFinished, vi } from "vitest";
 import { SetAside } from "../../../pkg/files/disk/set-aside.ts";
 import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
 import { PathReader } from "../../../pkg/files/thread/leader/path-reader.ts";
-import { stampToRecord } from "../../../pkg/files/thread/shared/record.ts";
+import { isRacy } from "../../../pkg/files/thread/shared/record.ts";
 import { FULL, isDiskRefusal } from "../../../pkg/replication/core/disk-conditions.ts";
 import { ReplicationError } from "../../../pkg/replication/errors.ts";
 import { FILE_CHUNK_BYTES as CHUNK } from "../../../pkg/sqlite/format/files.ts";
@@ -105,16 +105,16 @@ it(
   requires("linux"),
   async () => {
     const { leader, successor, faults } = await leaderOf({ "data/log": "first" });
-    let isRestless = true;
+    let isTouched = true;
     afterReading((name) => {
-      if (name === "log.1" && isRestless) fs.chmodSync(leader.at("data/log.1"), 0o600);
+      if (name === "log.1" && isTouched) fs.chmodSync(leader.at("data/log.1"), 0o600);
     });
     fs.renameSync(leader.at("data/log"), leader.at("data/log.1"));
     leader.write("data/log", "second");
     await leader.commit();
     expect(await faults()).toEqual(["data/log.1"]);
     expect(await successor()).toEqual({ "data/log": "second", "data/log.1": "first" });
-    isRestless = false;
+    isTouched = false;
     await leader.commit();
     expect(await faults()).toEqual([]);
   },
@@ -173,7 +173,7 @@ it("FS-4 the staged chunks of a file do not stand for its next content", async (
 
 it("FS-4 a stamp is in doubt also if the file changed late in a long cut", () => {
   const stamp = { text: "8 1 2", changedMs: Date.now() };
-  expect(stampToRecord(stamp, Date.now() - 60_000)).not.toBe(stamp.text);
+  expect(isRacy(stamp, Date.now() - 60_000)).toBe(true);
 });
 
 it(

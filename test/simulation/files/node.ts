@@ -1,6 +1,7 @@
 /** One node: the real `FileMember`, driven as the file service and the supervisor drive it. */
 
 import path from "node:path";
+import { InvariantViolation } from "../../../pkg/base/index.ts";
 import { FileMember } from "../../../pkg/files/thread/member.ts";
 import { ReplicationError } from "../../../pkg/replication/errors.ts";
 import { type Cancel, delay } from "../../../pkg/runtime/index.ts";
@@ -131,6 +132,7 @@ export class Node {
           if (!isLeader) return await member.idle();
           await this.#lead(member, role);
         } catch (error) {
+          if (error instanceof InvariantViolation) this.#world.oracle.violations.add(error.message);
           if (role === this.#role) this.#world.note(this, `no start: ${error}`);
         }
         await delay(this.#world.time, RETRY_MS);

@@ -101,7 +101,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
   },
   {
     name: "a file that stays excused after the outside process has ended",
-    plant: withRules({ isExcused: (isRestless) => isRestless }),
+    plant: withRules({ isExcused: (isExternallyModified) => isExternallyModified }),
     violation: /^(unprotected without a cause|no state of the disk)/,
     faults: /outside/,
     seed: 3,

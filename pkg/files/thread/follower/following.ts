@@ -1,5 +1,6 @@
 /** Gives the disk the log's files. Each pass leaves it at one cut. */
 
+import { invariant } from "../../../base/index.ts";
 import { nextTurn, systemClock } from "../../../runtime/node/time.ts";
 import { type FileTotals, nameOf, pathBelow } from "../../../sqlite/format/files.ts";
 import { unitOf } from "../../core/cut.ts";
@@ -71,18 +72,19 @@ export class Following {
    * @returns the paths to publish
    */
   pass(phase: Attempt["phase"], isForced: boolean): Promise<Place[]> {
-    const { replica, directories, writers } = this.#deps;
-    const { pending } = this.#changes;
+    const { replica, directories, paths, writers } = this.#deps;
     return replica.inSnapshot(async () => {
       this.#stay.signal.throwIfAborted();
+      invariant(!this.#changes.isRunning, "FS-1: no pass writes over the changes of an instance");
       this.noteLog();
       await this.#changes.take(this.pause);
-      if (pending.size === 0) return [];
+      const pending = paths.pending();
+      if (pending.length === 0) return [];
       const isAlone = writers.pids().length === 0;
       // A command of `run --once` must see one cut.
       if (!isAlone && !isForced) return [];
-      for (const file of pending.keys()) if (!directories.placeAt(file)) pending.delete(file);
-      const places = [...pending.keys()].flatMap((file) => directories.placeAt(file) ?? []);
+      for (const file of pending) if (!directories.placeAt(file)) paths.settle(file);
+      const places = pending.flatMap((file) => directories.placeAt(file) ?? []);
       return this.reconcileAll(places, { phase, isForced, isAlone });
     });
   }
@@ -109,7 +111,7 @@ export class Following {
     for (const at of [...gone.reverse(), ...present, ...sides]) {
       const result = await reconcile(this.#deps, at, attempt);
       if (result === "publish") published.push(at);
-      if (result !== "later") this.#changes.pending.delete(at.file);
+      if (result !== "later") this.#deps.paths.settle(at.file);
       await this.pause();
     }
     return published;

@@ -2,7 +2,7 @@
 
 import { readdirSync, renameSync, type Stats } from "node:fs";
 import path from "node:path";
-import { invariant } from "../../../base/index.ts";
+import { InvariantViolation, invariant } from "../../../base/index.ts";
 import { messageOf } from "../../../base/message-of.ts";
 import { systemClock } from "../../../runtime/node/time.ts";
 import { CorruptFiles, type LoggedFile } from "../../../sqlite/file/file-tables.ts";
@@ -25,13 +25,15 @@ import {
 import { FILE_LIMITS } from "../../limits.ts";
 import type { MemberDeps, Stay } from "../shared/deps.ts";
 import { InvalidName, type Place, statPlace } from "../shared/directories.ts";
-import { doubted, NO_VERSION, type RecordedFile, stampToRecord } from "../shared/record.ts";
+import { isRacy, type RecordedFile, type RecordedVersion, writtenAs } from "../shared/record.ts";
 import { Superseded } from "../shared/replica-access.ts";
 
 /** A smaller file is replaced at once. */
 const IN_PLACE_BYTES_MIN = 64 * 1024;
-/** The `data` of a file that equals no version. */
-const LOCAL = "local";
+/** A file that equals neither the log's version nor the recorded one. */
+const LOCAL: Content = { data: Symbol("local"), attributes: "" };
+/** A file that the record shows to be half patched, or corrupt. */
+const UNFINISHED: Content = { data: Symbol("unfinished"), attributes: "" };
 
 /**
  * - `publish`: the caller logs the disk's content.
@@ -53,18 +55,19 @@ interface Found {
   readonly at: Place;
   readonly stats: Stats | undefined;
   readonly stamp: Stamp;
-  readonly disk: FileContent | undefined;
+  readonly disk: Content | undefined;
   readonly logged: LoggedFile | undefined;
   readonly recorded: (RecordedFile & { readonly isInHistory: boolean }) | undefined;
 }
 
-/** Call in a snapshot of the replica. @throws only if the attempt is aborted or superseded */
+/** An error of the path becomes its fault. @throws if the attempt is aborted or superseded */
 export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): Promise<Result> {
-  const { faults, progress, record, setAside } = deps;
+  const { paths, progress, record, replica, setAside } = deps;
+  invariant(replica.isInSnapshot, "FS-4: a pass gives the disk the files of one cut");
   const readMs = systemClock.wallMs();
   let steps: readonly Step[] = [];
   try {
-    faults.delete(at.file);
+    paths.set(at.file, "fault", undefined);
     const found = await inspect(deps, at, attempt.pause).catch((error: unknown) => {
       const isLocal =
         attempt.phase === "idle" || (attempt.phase === "starting" && !at.listed.isTrusted);
@@ -81,23 +84,24 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
     const isRecent = Math.abs(readMs - stamp.changedMs) < FILE_LIMITS.racyMs;
     if (steps.includes("set aside") && attempt.phase === "idle" && isRecent && !attempt.isForced)
       return "later";
-    let text = found.recorded?.stamp === stamp.text ? stamp.text : stampToRecord(stamp, readMs);
+    const needsRecheck = recordedStamp(found.recorded) !== stamp.text && isRacy(stamp, readMs);
+    let written = logged && writtenAs(logged, stamp, { needsRecheck });
     if (steps.includes("write")) {
       await write(deps, found, steps.includes("set aside"), attempt);
-      text = stampAfterWrite(at.file, logged?.content);
+      written = logged && versionAfterWrite(at.file, logged);
     }
-    if (steps.includes("record"))
-      record.atOnce(() => record.set(at, logged && { ...logged, stamp: text }));
+    if (steps.includes("record")) record.atOnce(() => record.set(at, written));
     return "done";
   } catch (error) {
-    if (error instanceof Superseded || attempt.signal.aborted) throw error;
-    deps.replica.throwIfClosed();
+    const isOfPass = error instanceof Superseded || error instanceof InvariantViolation;
+    if (isOfPass || attempt.signal.aborted) throw error;
+    replica.throwIfClosed();
     if (error instanceof ChangedMeanwhile) return "later";
     const isCorrupt = error instanceof CorruptFiles;
     if (isCorrupt) deps.host.reportCorruption(error.message);
     const kind = isCorrupt || steps.includes("write") ? "unwritable" : "skipped";
     const fault = { kind, path: nameOf(at), cause: messageOf(error) } as const;
-    faults.set(at.file, isCorrupt ? { ...fault, isCorrupt } : fault);
+    paths.set(at.file, "fault", isCorrupt ? { ...fault, isCorrupt } : fault);
     return "done";
   } finally {
     progress.transfer = null;
@@ -105,12 +109,13 @@ export async function reconcile(deps: MemberDeps, at: Place, attempt: Attempt): 
 }
 
 /** The file has the log's time, which any other write changes. An unmount may have exposed another. */
-function stampAfterWrite(file: string, content: FileContent | undefined): string {
+function versionAfterWrite(file: string, logged: LoggedFile): RecordedVersion {
+  const { content } = logged;
   const stats = content && statOf(file);
-  const { text } = stampOf(file, stats);
   const isWritten =
     stats?.size === content?.size && Math.round(stats?.mtimeMs ?? 0) === content?.mtimeMs;
-  return stats?.isFile() && !isWritten ? doubted(text) : text;
+  const needsRecheck = stats?.isFile() === true && !isWritten;
+  return writtenAs(logged, stampOf(file, stats), { needsRecheck });
 }
 
 export function chunkSource(
@@ -141,19 +146,20 @@ async function inspect(deps: MemberDeps, at: Place, pause: Pause): Promise<Found
   const any = statPlace(at);
   const stats = any && isApplied(at.file, any) ? undefined : any;
   const stamp = stampOf(at.file, stats);
-  const found = (disk?: FileContent): Found => ({ at, stats, stamp, disk, logged, recorded });
-  if (!stats?.isFile()) return found(stats && describe(at.file, stats));
-  const hasStamp = recorded?.stamp === stamp.text && powerLoss.trustsStamp(stats.ctimeMs);
-  if (recorded?.content && hasStamp) return found(recorded.content);
-  const { mode, mtimeMs, ...rest } = describe(at.file, stats);
+  const found = (disk?: Content): Found => ({ at, stats, stamp, disk, logged, recorded });
+  if (!stats?.isFile()) return found(stats && contentOf(describe(at.file, stats)));
+  const hasStamp = recordedStamp(recorded) === stamp.text && powerLoss.trustsStamp(stats.ctimeMs);
+  if (hasStamp && recordedContent(recorded)) return found(recordedContent(recorded));
+  const { mode, mtimeMs } = describe(at.file, stats);
   return FileImage.use(at.file, async (image) => {
     const has = async (one: FileContent | undefined): Promise<boolean> =>
       isRegular(one) && one.size === image.size && image.beginsWith(one, pause);
-    for (const one of [logged?.content, recorded?.states ? undefined : recorded?.content])
-      if (one && (await has(one))) return found({ ...one, mode, mtimeMs });
-    if (await has(recorded?.former)) return found(recorded?.content);
-    if (recorded?.states?.includes(await stateOf(image, pause))) return found(recorded.content);
-    return found({ ...rest, mode, mtimeMs, data: LOCAL });
+    for (const one of [logged?.content, recorded?.state === "written" && recorded.content])
+      if (one && (await has(one))) return found(contentOf({ ...one, mode, mtimeMs }));
+    const isUnfinished =
+      recorded?.state === "overwriting" &&
+      ((await has(recorded.former)) || recorded.states.includes(await stateOf(image, pause)));
+    return found(isUnfinished ? UNFINISHED : LOCAL);
   });
 }
 
@@ -164,16 +170,20 @@ function plan(
 ): readonly Step[] {
   const { at, stats, disk, logged, recorded } = found;
   // FS-5: a link in place of a directory is no edit.
-  const hidesFiles = logged?.content?.kind === "directory" && disk?.kind !== "directory";
+  const hidesFiles = logged?.content?.kind === "directory" && !stats?.isDirectory();
+  const before = recordedContent(recorded);
   const steps = planPath({
     phase,
-    logged: logged && { ...versionOf(logged), isOwn: logged.source === source },
-    recorded: recorded && { ...versionOf(recorded), isInHistory: recorded.isInHistory },
-    disk: contentOf(disk),
+    logged: logged && {
+      ...versionOf(logged, contentOf(logged.content)),
+      isOwn: logged.source === source,
+    },
+    recorded: recorded && { ...versionOf(recorded, before), isInHistory: recorded.isInHistory },
+    disk,
     isTrusted: at.listed.isTrusted && powerLoss.trustsChange(stats?.ctimeMs ?? 0) && !hidesFiles,
   });
   // A release may ship an empty directory, which the application needs.
-  if (stats?.isDirectory() && !logged?.content && !recorded?.content && steps.includes("write"))
+  if (stats?.isDirectory() && !logged?.content && !before && steps.includes("write"))
     return phase === "starting" ? ["publish"] : [];
   // A journal has left with its database if that was set aside, and holds nothing otherwise.
   return isJournal(at.file) ? steps.filter((step) => step !== "set aside") : steps;
@@ -189,8 +199,8 @@ async function write(
   const { at, stats, stamp, disk, logged, recorded } = found;
   const { file } = at;
   const content = logged?.content;
-  const isObsolete = recorded?.isInHistory && dataOf(disk) === dataOf(recorded.content);
-  const hasData = dataOf(disk) === dataOf(content);
+  const isObsolete = recorded?.isInHistory && disk?.data === recordedContent(recorded)?.data;
+  const hasData = disk?.data === contentOf(content)?.data;
   invariant(phase !== "seeding", "a member that supplies its files changes none");
   invariant(
     setsAside || isObsolete || hasData || disk === undefined || isJournal(file),
@@ -205,31 +215,28 @@ async function write(
       phase === "starting" && content?.kind !== "directory" && readdirSync(file).length > 0;
     if (stats?.isDirectory() ? content && isInTheWay() : setsAside) moveAside(deps, at);
   };
-  if (content === undefined || hasData) {
+  if (logged === undefined || content === undefined || hasData) {
     beforeReplace();
     if (content !== undefined) setAttributes(file, content);
     else if (disk !== undefined) removeContent(file);
     return;
   }
-  const beforeOverwrite = (states: readonly number[] = [], former?: FileContent): void => {
-    const { index, source } = logged as LoggedFile;
-    // With an earlier index, so that it never counts as an edit of the log's version.
-    record.set(at, { index: index - 1, source, content: NO_VERSION, stamp: "", states, former });
-  };
   powerLoss.forgetStop();
-  if (isAlone && isObsolete && recorded.content && canPatch(found, content)) {
+  const isPatchable = isAlone && isObsolete && canPatch(found, content);
+  if (isPatchable && recorded.state === "written" && recorded.content) {
     const writes = () => replica.files.writesSince(content, recorded.index);
     // If the disk is corrupt, the whole file repairs it. If the replica is, that write fails.
     const states = await patchStates(file, recorded.content, content, writes(), pause);
     if (states !== undefined) {
       beforeReplace();
-      beforeOverwrite(states, recorded.content);
+      record.markOverwriting(at, logged, states, recorded.content);
       return patchContent(file, content, writes(), pause);
     }
     reportMismatch(deps, at);
   }
   createParents(at.listed.absolute, at.path);
   const chunkOf = chunkSource(deps, at, content, pause);
+  const beforeOverwrite = (): void => record.markOverwriting(at, logged, [], undefined);
   await writeContent(file, content, chunkOf, { beforeReplace, beforeOverwrite });
 }
 
@@ -244,11 +251,10 @@ function isTaken(at: Place): boolean {
 }
 
 /** The file itself must be a version from which the log's was patched, and have no other name. */
-function canPatch({ at, stats, disk, recorded }: Found, { pieces, size }: FileContent): boolean {
+function canPatch({ at, stats, recorded }: Found, { pieces, size }: FileContent): boolean {
   return (
     (recorded?.index ?? 0) >= (pieces?.baseIndex ?? Infinity) &&
     size >= IN_PLACE_BYTES_MIN &&
-    disk?.data !== NO_VERSION.data &&
     stats?.nlink === 1 &&
     (stats.mode & 0o200) !== 0 &&
     !statOf(`${at.file}-wal`)?.size
@@ -270,17 +276,26 @@ function moveInvalidNamesAside(deps: MemberDeps, at: Place): void {
   }
 }
 
-function versionOf({ source, index, content }: LoggedFile | RecordedFile): Version {
-  return { version: `${source} ${index}`, content: contentOf(content) };
+function versionOf(
+  { source, index }: LoggedFile | RecordedFile,
+  content: Content | undefined,
+): Version {
+  return { version: `${source} ${index}`, content };
 }
 
-function dataOf(content: FileContent | undefined): string | undefined {
-  const kind = content?.kind === "database" ? "file" : content?.kind;
-  return content && `${kind} ${content.digest ?? content.data}`;
+function recordedStamp(recorded: RecordedFile | undefined): string | undefined {
+  return recorded?.state === "overwriting" ? undefined : recorded?.stamp;
+}
+
+function recordedContent(recorded: RecordedFile | undefined): Content | undefined {
+  return recorded && (recorded.state === "written" ? contentOf(recorded.content) : UNFINISHED);
 }
 
 function contentOf(content: FileContent | undefined): Content | undefined {
-  return (
-    content && { data: `${dataOf(content)}`, attributes: `${content.mode} ${content.mtimeMs}` }
-  );
+  if (content === undefined) return undefined;
+  const { kind, digest, data, mode, mtimeMs } = content;
+  return {
+    data: `${kind === "database" ? "file" : kind} ${digest ?? data}`,
+    attributes: `${mode} ${mtimeMs}`,
+  };
 }

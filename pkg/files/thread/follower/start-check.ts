@@ -9,7 +9,6 @@ import { FileImage } from "../../disk/file-image.ts";
 import { ChangedMeanwhile, type Pause, stampOf } from "../../disk/read-disk.ts";
 import type { MemberDeps } from "../shared/deps.ts";
 import { type Place, statPlace } from "../shared/directories.ts";
-import { NO_VERSION } from "../shared/record.ts";
 import { reportMismatch } from "./reconciler.ts";
 
 /** In the record: the index of the log's files at the last check. */
@@ -50,7 +49,7 @@ export function checkPatchedFiles(
 
 /** A file with another stamp may have been edited, and is read by the comparison with the log. */
 async function forgetIfCorrupt(deps: MemberDeps, at: Place, pause: Pause): Promise<boolean> {
-  const recorded = deps.record.get(at);
+  const recorded = deps.record.versionAt(at);
   if (recorded?.content?.digest === undefined) return false;
   const hasStamp = (): boolean => stampOf(at.file, statPlace(at)).text === recorded.stamp;
   try {
@@ -61,8 +60,7 @@ async function forgetIfCorrupt(deps: MemberDeps, at: Place, pause: Pause): Promi
     if (!hasCode(error, "EIO")) return false;
   }
   reportMismatch(deps, at);
-  // With an earlier index, so that it never counts as an edit of the log's version.
-  deps.record.set(at, { ...recorded, index: recorded.index - 1, content: NO_VERSION });
+  deps.record.markCorrupt(at, recorded);
   return true;
 }
 

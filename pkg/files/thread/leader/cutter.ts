@@ -21,6 +21,7 @@ import { FILE_LIMITS } from "../../limits.ts";
 import type { Fault } from "../../protocol.ts";
 import type { MemberDeps } from "../shared/deps.ts";
 import { LostDirectory, type Place, statPlace } from "../shared/directories.ts";
+import type { PathStates } from "../shared/path-states.ts";
 import { Superseded } from "../shared/replica-access.ts";
 import { type KnownBlocks, partsOf, wholeOf } from "./patches.ts";
 import { PathReader, type PathReading, type ReadContext } from "./path-reader.ts";
@@ -58,7 +59,6 @@ interface Attempt extends ReadContext {
 
 export class Cutter {
   readonly reader: PathReader;
-  readonly restless = new Set<string>();
   /** The log may have chunks that were sent for a reading which a later one has replaced. */
   mayHaveGarbage = false;
   #suspension: { readonly pids: Set<number>; readonly sinceMs: number } | undefined;
@@ -66,7 +66,8 @@ export class Cutter {
   readonly #sending: Sending;
   readonly #stager: Stager | undefined;
   readonly #knownBlocks: KnownBlocks = new Map();
-  #isLarge = (): boolean => false;
+  /** Of the cut that is being taken. */
+  #attempt: Attempt | undefined;
   #liveBytes = 0;
   #number = 0;
   #pausedMs = 0;
@@ -76,6 +77,7 @@ export class Cutter {
     this.#deps = deps;
     this.#sending = sending;
     this.#stager = stager;
+    deps.paths.forgetReadings();
     this.reader = new PathReader(deps, stager);
     // The thread may end before the cut notices.
     sending.signal.addEventListener("abort", () => void this.#resume().catch(() => {}));
@@ -90,11 +92,14 @@ export class Cutter {
    * @throws Superseded; LostDirectory; Unloggable; CorruptFiles; ReplicationError `OVERLOADED` if the disk is full
    */
   async take(request: CutRequest): Promise<TakenCut | undefined> {
-    const { directory, faults, progress } = this.#deps;
-    const cut = newCut<PathReading>(request.pending, this.restless);
+    const { directory, paths, progress } = this.#deps;
+    invariant(
+      this.#attempt === undefined,
+      "FS-4: cuts reach the log in the order of their readings",
+    );
+    const cut = newCut<PathReading>(request.pending, paths.having("isExternallyModified"));
     const spool = new Spool(directory);
     this.#liveBytes = 0;
-    this.#isLarge = () => cut.readings.size + attempt.growths.size > LARGE_CUT_PATHS;
     const attempt: Attempt = {
       request,
       cut,
@@ -104,15 +109,17 @@ export class Cutter {
       pause: () => this.#pause(spool),
       isSuspended: () => cut.phase === "suspended",
     };
+    this.#attempt = attempt;
     try {
       await this.#stabilize(attempt).finally(() => this.#resume());
+      paths.setOnly("isExternallyModified", cut.externallyModified);
       attempt.growths.clear();
       if (!request.accepts(cut)) return undefined;
-      refuseFailed(cut, faults);
+      refuseFailed(cut, paths);
       return { cut, logged: await this.#log(attempt) };
     } finally {
       progress.transfer = null;
-      this.#isLarge = () => false;
+      this.#attempt = undefined;
       spool.close();
     }
   }
@@ -120,7 +127,7 @@ export class Cutter {
   async #stabilize(attempt: Attempt): Promise<void> {
     const { request, cut, readings, pause } = attempt;
     const canFollow = (file: string): boolean =>
-      (readings.get(file)?.trail ?? this.reader.trails.get(file))?.cursor !== undefined;
+      (readings.get(file)?.cursor ?? this.#deps.paths.get(file).cursor)?.wal !== undefined;
     for (let wasLong = false; ;) {
       const changed = await request.changes(cut, pause);
       this.#sending.signal.throwIfAborted();
@@ -165,14 +172,19 @@ export class Cutter {
   /** V8 would let the heap grow to four times the readings of a cut with very many paths. */
   #limitGarbage(): void {
     const usedBytes = (): number => getHeapStatistics().used_heap_size;
-    if (this.isSuspending || !this.#isLarge() || usedBytes() < this.#liveBytes + GARBAGE_BYTES_MAX)
-      return;
+    const { readings, growths } = this.#attempt ?? {};
+    const isLarge = (readings?.size ?? 0) + (growths?.size ?? 0) > LARGE_CUT_PATHS;
+    if (this.isSuspending || !isLarge || usedBytes() < this.#liveBytes + GARBAGE_BYTES_MAX) return;
     collectThisThread();
     this.#liveBytes = usedBytes();
   }
 
   async #read(attempt: Attempt, paths: readonly string[]): Promise<void> {
     const { request, cut, pause } = attempt;
+    invariant(
+      this.#stager === undefined || this.isSuspending === attempt.isSuspended(),
+      "FS-4: the instance is stopped in exactly the rounds that count as suspended",
+    );
     this.#pausedMs = systemClock.monotonicMs();
     this.reader.openFiles.expire();
     const refused = await this.#checkLimits(attempt, paths);
@@ -199,7 +211,7 @@ export class Cutter {
       }
       // Whether a WAL file is applied or logged depends on its database.
       const wal = `${file}-wal`;
-      if (files.has(wal) || !(isPaged(stats) || this.reader.trails.get(file)?.cursor)) return;
+      if (files.has(wal) || !(isPaged(stats) || this.#deps.paths.get(file).cursor?.wal)) return;
       if (!SIDE_NAME.test(file)) await readOne(wal);
     };
     for (const file of files) {
@@ -239,6 +251,7 @@ export class Cutter {
     const { replica } = this.#deps;
     const { source, signal } = this.#sending;
     invariant(!this.isSuspending, "nothing is sent while the instance is suspended");
+    invariant(attempt.cut.phase === "stable", "FS-4: only one moment of the disk is logged");
     signal.throwIfAborted();
     const held = [...attempt.cut.readings.values()];
     this.#number += 1;
@@ -281,6 +294,7 @@ export class Cutter {
       await to.add({ ...change, content: content ?? null });
       return true;
     }
+    invariant(isRegular(content), "only a regular file is patched");
     await addChunks(edits.chunks.values());
     const { replica } = this.#deps;
     const deps = { replica, spool, knownBlocks: this.#knownBlocks };
@@ -297,13 +311,13 @@ export class Cutter {
 }
 
 /** FS-12: the rest of such a cut could delete the files whose content has moved into the failed one. */
-function refuseFailed({ readings }: Cut<PathReading>, faults: MemberDeps["faults"]): void {
+function refuseFailed({ readings }: Cut<PathReading>, paths: PathStates): void {
   let first: Fault | undefined;
   for (const { at, kind, error } of readings.values()) {
     if (kind !== "failed") continue;
     const cause = error?.message ?? "a program outside the application keeps changing it";
     const fault = { kind: "skipped", path: nameOf(at), cause } as const;
-    faults.set(at.file, fault);
+    paths.set(at.file, "fault", fault);
     first ??= fault;
   }
   if (first !== undefined) throw unloggablePath(first);

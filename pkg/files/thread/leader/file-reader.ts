@@ -10,10 +10,10 @@ import {
 import { describe, type FileImage } from "../../disk/file-image.ts";
 import type { Pause } from "../../disk/read-disk.ts";
 import { belongsToDatabase } from "../../disk/side-files.ts";
-import type { WalCursor } from "../../disk/wal-file.ts";
 import { FILE_LIMITS } from "../../limits.ts";
 import type { MemberDeps } from "../shared/deps.ts";
 import type { Place } from "../shared/directories.ts";
+import type { ReadCursor } from "../shared/path-states.ts";
 import { type Edits, rangesOf } from "./patches.ts";
 import { checkSpace } from "./publisher.ts";
 import type { Spool } from "./spool.ts";
@@ -21,18 +21,11 @@ import type { Spool } from "./spool.ts";
 /** These last bytes distinguish an append from a truncation that was followed by new writes. */
 const TAIL_BYTES = 1024;
 
-/** Where the next reading of a file can continue. */
-export interface Trail {
-  readonly inode: number;
-  readonly cursor?: WalCursor;
-  readonly appender?: { readonly link: string; readonly tail: string };
-}
-
 export interface FileState {
   /** Without its `data`. */
   readonly content: FileContent;
   readonly edits: Edits;
-  readonly trail: Trail | undefined;
+  readonly cursor: ReadCursor | undefined;
 }
 
 export interface FileRead {
@@ -48,9 +41,8 @@ export interface FileRead {
 
 /** @returns undefined if the database must be read whole */
 export function followWal({ image, prior, spool }: FileRead): FileState | undefined {
-  const { cursor, inode = 0 } = prior?.trail ?? {};
-  const found =
-    prior && cursor && image.follow(cursor, prior.content.size, FILE_LIMITS.memoryBytesMax);
+  const { wal, inode = 0 } = prior?.cursor ?? {};
+  const found = prior && wal && image.follow(wal, prior.content.size, FILE_LIMITS.memoryBytesMax);
   if (!found) return undefined;
   const { content, edits } = prior;
   const { pageSize } = found.cursor.generation;
@@ -66,7 +58,7 @@ export function followWal({ image, prior, spool }: FileRead): FileState | undefi
   // A checkpoint changes only the time, and logs nothing.
   const mtimeMs = found.pages.size > 0 ? Math.round(image.stats.mtimeMs) : content.mtimeMs;
   const now = { ...describe("", image.stats), size: found.size, mtimeMs };
-  return { content: now, edits, trail: { inode, cursor: found.cursor } };
+  return { content: now, edits, cursor: { inode, wal: found.cursor } };
 }
 
 /**
@@ -80,10 +72,10 @@ export async function compareFile(
   staged: readonly string[],
 ): Promise<FileState> {
   const { at, image, logged, prior, spool, pause } = read;
-  const { size, cursor } = image;
+  const { size, cursor: wal } = image;
   const tailAt = (end: number): string =>
     hashOf(image.read(Math.max(chunkCount(end) - 1, 0), end).subarray(-TAIL_BYTES));
-  const known = prior?.trail?.appender;
+  const known = prior?.cursor?.appender;
   const content = { ...describe(at.file, image.stats), size };
   const { size: formerSize = 0, mtimeMs } = prior?.content ?? {};
   // A write that has not made it longer was no append.
@@ -124,9 +116,9 @@ export async function compareFile(
     if (hash !== undefined && hash !== loggedHash) edits.chunks.set(number, hash);
   }
   const inode = image.stats.ino;
-  const followed = cursor && !image.hasRestarted ? { inode, cursor } : undefined;
+  const followed = wal && !image.hasRestarted ? { inode, wal } : undefined;
   const appended = appender && tail ? { inode, appender: { link: appender, tail } } : undefined;
-  return { content, edits, trail: followed ?? appended };
+  return { content, edits, cursor: followed ?? appended };
 }
 
 /**

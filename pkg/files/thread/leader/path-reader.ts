@@ -13,14 +13,8 @@ import { hasRollbackJournal, isApplied } from "../../disk/side-files.ts";
 import { FILE_LIMITS } from "../../limits.ts";
 import type { MemberDeps } from "../shared/deps.ts";
 import { LostDirectory, type Place } from "../shared/directories.ts";
-import { inodeOf } from "../shared/record.ts";
-import {
-  compareFile,
-  type FileRead,
-  type FileState,
-  followWal,
-  type Trail,
-} from "./file-reader.ts";
+import type { ReadCursor } from "../shared/path-states.ts";
+import { compareFile, type FileRead, type FileState, followWal } from "./file-reader.ts";
 import { Mappings } from "./mappings.ts";
 import { OpenFiles } from "./open-files.ts";
 import { type Edits, wholeOf } from "./patches.ts";
@@ -34,10 +28,10 @@ export interface PathReading extends Reading {
   /** Undefined for a deletion. With `edits`, it lacks its `data`. */
   readonly content: FileContent | undefined;
   readonly edits?: Edits;
-  readonly trail?: Trail | undefined;
+  readonly cursor?: ReadCursor | undefined;
   readonly stamp: Stamp;
   readonly error?: Error;
-  /** The log's version can become wrong without an event of this path, so every cut reads it again. */
+  /** See `PathState.isVolatile`. */
   readonly isVolatile?: boolean;
 }
 
@@ -49,10 +43,6 @@ export interface ReadContext {
 }
 
 export class PathReader {
-  /** Of the logged versions, each with that version's index. */
-  readonly trails = new Map<string, Trail & { readonly index: number }>();
-  /** The files whose next reading must not continue from their former end. */
-  readonly edited = new Set<string>();
   readonly openFiles: OpenFiles;
   readonly mappings: Mappings;
   readonly #deps: MemberDeps;
@@ -62,7 +52,7 @@ export class PathReader {
     this.#deps = deps;
     this.#stager = stager;
     this.openFiles = new OpenFiles(() => deps.writers.pids());
-    this.mappings = new Mappings(this.openFiles, deps.directories);
+    this.mappings = new Mappings(this.openFiles, deps);
   }
 
   /** A reading that has found nothing yet. */
@@ -84,35 +74,35 @@ export class PathReader {
 
   /** @throws ChangedMeanwhile; LostDirectory; Error if the path is unreadable */
   async read(at: Place, stats: Stats | undefined, context: ReadContext): Promise<PathReading> {
-    const { replica, record } = this.#deps;
+    const { paths, replica, record } = this.#deps;
     const logged = replica.files.get(at);
     const blank = this.blank(at, stats, logged);
     if (stats === undefined || isOmitted(at, stats, context)) return blank;
     if (!stats.isFile()) return { ...blank, content: this.#describeOther(at, stats, logged) };
-    const isEdited = this.edited.delete(at.file);
+    const { cursor: kept, isEdited, isMapped = false } = paths.get(at.file);
     if (isEdited) {
-      this.trails.delete(at.file);
+      paths.set(at.file, "isEdited", undefined);
+      paths.set(at.file, "cursor", undefined);
       this.openFiles.forget();
     }
-    const kept = this.trails.get(at.file);
-    const trail = kept?.index === blank.base && kept.inode === stats.ino ? kept : undefined;
-    const recorded = record.get(at);
-    const isMapped = this.mappings.files.has(at.file);
+    const isValid = !isEdited && kept?.index === blank.base && kept.inode === stats.ino;
+    const cursor = isValid ? kept : undefined;
+    const recorded = record.versionAt(at);
     if (!isMapped && recorded?.stamp === blank.stamp.text && recorded.index === blank.base)
-      return { ...blank, content: logged?.content, trail };
+      return { ...blank, content: logged?.content, cursor };
     const before = isRegular(logged?.content) ? logged.content : undefined;
-    const { content, edits, base, trail: newer } = context.readings.get(at.file) ?? {};
+    const { content, edits, base, cursor: newer } = context.readings.get(at.file) ?? {};
     const prior: FileState | undefined =
       !isEdited && content && edits && base === blank.base && newer?.inode === stats.ino
-        ? { content, edits, trail: newer }
+        ? { content, edits, cursor: newer }
         : before &&
-          trail && { content: before, edits: { chunks: new Map(), writes: new Map() }, trail };
+          cursor && { content: before, edits: { chunks: new Map(), writes: new Map() }, cursor };
     return FileImage.use(at.file, async (image) => {
       const read = { ...context, at, image, logged: before, prior };
       const followed = followWal(read);
       if (followed !== undefined) return { ...blank, ...followed, isFollowed: true };
       const isVolatile = isMapped || (at.file.endsWith("-journal") && image.omitSuperJournal());
-      const reading = await this.#compare(blank, read, inodeOf(recorded) === stats.ino);
+      const reading = await this.#compare(blank, read, recorded?.inode === stats.ino);
       // No event would show a write to memory, or a commit between the readings of two journals.
       const isTorn = reading.isTorn || (isVolatile && !context.isSuspended());
       return { ...reading, isTorn, isVolatile };
@@ -123,7 +113,8 @@ export class PathReader {
   async #compare(blank: PathReading, read: FileRead, isLogged: boolean): Promise<PathReading> {
     const { at, image, logged } = read;
     // HO-4: a staged file is logged whole, because the digest of a patch would read all of it again.
-    const isStaged = !this.mappings.files.has(at.file) && this.#stager?.isComplete(image.stats);
+    const isStaged =
+      !this.#deps.paths.get(at.file).isMapped && this.#stager?.isComplete(image.stats);
     const appender = isStaged ? undefined : this.#appenderOf(at.file, image.stats);
     const startMs = systemClock.monotonicMs();
     const staged = isStaged && !image.cursor ? (this.#stager?.hashesOf(image) ?? []) : [];
@@ -134,7 +125,7 @@ export class PathReader {
     const edits = isStaged
       ? { ...state.edits, chunks: new Map([...staged.entries(), ...state.edits.chunks]) }
       : state.edits;
-    const whole = state.trail ? undefined : wholeOf(state.content, edits, logged);
+    const whole = state.cursor ? undefined : wholeOf(state.content, edits, logged);
     return whole === undefined ? { ...reading, ...state } : { ...reading, content: whole };
   }
 
@@ -146,11 +137,13 @@ export class PathReader {
   }
 
   #timeRead({ at, image }: FileRead, ms: number): void {
-    const key = `${at.file}\0slow`;
-    this.#deps.faults.delete(key);
-    if (ms <= FILE_LIMITS.slowReadMs || image.cursor || !hasRollbackJournal(at.file)) return;
-    const cause = `that took ${Math.round(ms)} ms`;
-    this.#deps.faults.set(key, { kind: "slow", path: nameOf(at), cause });
+    const isSlow = ms > FILE_LIMITS.slowReadMs && !image.cursor && hasRollbackJournal(at.file);
+    const fault = {
+      kind: "slow",
+      path: nameOf(at),
+      cause: `that took ${Math.round(ms)} ms`,
+    } as const;
+    this.#deps.paths.set(at.file, "slow", isSlow ? fault : undefined);
   }
 
   #describeOther(at: Place, stats: Stats, logged: LoggedFile | undefined): FileContent {
@@ -170,6 +163,6 @@ export class PathReader {
 /** The side files that the log does not have. */
 function isOmitted({ file }: Place, stats: Stats, { readings }: ReadContext): boolean {
   if (unitOf(file) === file) return false;
-  if (file.endsWith("-wal") && readings.get(unitOf(file))?.trail?.cursor) return true;
+  if (file.endsWith("-wal") && readings.get(unitOf(file))?.cursor?.wal) return true;
   return isApplied(file, stats);
 }

@@ -1,3 +1,4 @@
+import { invariant } from "../../../base/index.ts";
 import { messageOf } from "../../../base/message-of.ts";
 import { isDiskRefusal, lowDiskReason } from "../../../replication/core/disk-conditions.ts";
 import { isTransientCode, ReplicationError } from "../../../replication/errors.ts";
@@ -53,6 +54,7 @@ export class Publisher {
 
   /** @param ranges - the bytes of its patch */
   async add(change: FileChange, ranges: readonly Buffer[] = []): Promise<void> {
+    invariant(this.#cutNumber !== undefined, "FS-4: a change takes effect only with its cut");
     await this.#makeRoom();
     this.#changes.push(change);
     for (const bytes of ranges) this.#ranges.push(bytes);

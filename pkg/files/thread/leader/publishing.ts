@@ -10,14 +10,14 @@ import { CorruptFiles } from "../../../sqlite/file/file-tables.ts";
 import { isRegular, nameOf } from "../../../sqlite/format/files.ts";
 import { type Cut, unitOf } from "../../core/cut.ts";
 import { FileImage } from "../../disk/file-image.ts";
-import { stampOf, statOf } from "../../disk/read-disk.ts";
+import { NO_STAMP, stampOf, statOf } from "../../disk/read-disk.ts";
 import { belongsToDatabase } from "../../disk/side-files.ts";
 import { FILE_LIMITS } from "../../limits.ts";
 import type { Following } from "../follower/following.ts";
 import type { Changes } from "../shared/changes.ts";
 import type { MemberDeps, Stay } from "../shared/deps.ts";
 import { LostDirectory, type Place } from "../shared/directories.ts";
-import { doubted, stampToRecord } from "../shared/record.ts";
+import { isRacy, writtenAs } from "../shared/record.ts";
 import { Superseded } from "../shared/replica-access.ts";
 import { sharedFault } from "../shared/root.ts";
 import { Cutter, type TakenCut } from "./cutter.ts";
@@ -61,8 +61,6 @@ export class Publishing {
   #earliestMs = 0;
   #scanMs = systemClock.monotonicMs() + FILE_LIMITS.rescanMs;
   #scanning: Promise<void> | undefined;
-  /** See `PathReading.isVolatile`. */
-  readonly #volatile = new Set<string>();
   /** An entry has failed, and may still take effect. */
   #isInDoubt = false;
   readonly #sending: Sending;
@@ -114,7 +112,7 @@ export class Publishing {
 
   onEdited(file: string): void {
     if (this.#deps.directories.placeAt(file) === undefined) return;
-    this.#cutter.reader.edited.add(file);
+    this.#deps.paths.set(file, "isEdited", true);
     this.#deps.changes.report(file);
   }
 
@@ -170,30 +168,32 @@ export class Publishing {
 
   /** A file whose stamp is in doubt is read here, where it delays no cut. */
   async #verify(at: Place): Promise<void> {
-    const { changes, record, replica } = this.#deps;
-    const { trails, mappings } = this.#cutter.reader;
-    const recorded = record.get(at);
+    const { changes, paths, record, replica } = this.#deps;
+    const recorded = record.versionAt(at);
     const { content } = recorded ?? {};
-    if (changes.pending.has(at.file) && !trails.get(at.file)?.appender) return;
+    const { cursor } = paths.get(at.file);
+    if (paths.pendingSinceMs(at.file) !== undefined && !cursor?.appender) return;
     const readMs = systemClock.wallMs();
     // The comparison of a busy database would fail, and make the next cut read it whole.
     const isBusy = (): boolean =>
       readMs - stampOf(at.file, statOf(at.file)).changedMs < FILE_LIMITS.racyMs;
-    const isFollowed = trails.get(at.file)?.cursor !== undefined;
+    const isFollowed = cursor?.wal !== undefined;
     if (!isRegular(content) || (isFollowed && isBusy())) return changes.report(at.file);
     const stamp = await FileImage.use(at.file, async (image) => {
       const before = stampOf(at.file, image.stats);
       const hasSize = image.size === content.size;
       if ((hasSize || !isFollowed) && (await image.beginsWith(content, this.#pause)))
         return hasSize && hasAttributes(image, content) ? before : undefined;
-      if (!isFollowed || !isBusy()) trails.delete(at.file);
+      if (!isFollowed || !isBusy()) paths.set(at.file, "cursor", undefined);
       return undefined;
     }).catch(() => undefined);
     const isSame = stamp && stamp.text === stampOf(at.file, statOf(at.file)).text;
     const isLogged = replica.files.get(at)?.index === recorded?.index;
     if (!recorded || !isSame || !isLogged) changes.report(at.file);
-    else if (!mappings.files.has(at.file))
-      record.atOnce(() => record.set(at, { ...recorded, stamp: stampToRecord(stamp, readMs) }));
+    else if (!paths.get(at.file).isMapped) {
+      const written = writtenAs(recorded, stamp, { needsRecheck: isRacy(stamp, readMs) });
+      record.atOnce(() => record.set(at, written));
+    }
   }
 
   #wake(): void {
@@ -230,7 +230,7 @@ export class Publishing {
   }
 
   async #takeCut(purposes: ReadonlySet<Purpose>): Promise<void> {
-    const { changes, directories, replica } = this.#deps;
+    const { changes, directories, paths, replica } = this.#deps;
     // Otherwise a cut that equals the replica would need no entry, and the older one would follow it.
     if (this.#isInDoubt) await new Publisher(this.#deps, this.#sending).finish({});
     await replica.open();
@@ -239,11 +239,10 @@ export class Publishing {
     const sweeps = this.#wantsSweep;
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
-      systemClock.monotonicMs() - (changes.pending.get(file) ?? systemClock.monotonicMs());
-    const { mappings } = this.#cutter.reader;
-    mappings.refresh();
+      systemClock.monotonicMs() - (paths.pendingSinceMs(file) ?? systemClock.monotonicMs());
+    this.#cutter.reader.mappings.refresh();
     const taken = await this.#cutter.take({
-      pending: [...changes.pending.keys(), ...this.#volatile, ...mappings.files],
+      pending: [...paths.pending(), ...paths.having("isVolatile"), ...paths.having("isMapped")],
       placeAt: (file) => directories.placeAt(file),
       async changes({ readings, phase }, pause) {
         await changes.watcher.passBarrier();
@@ -288,11 +287,11 @@ export class Publishing {
   }
 
   #accepts(
-    { readings }: Cut<PathReading>,
+    { readings, unread }: Cut<PathReading>,
     purposes: ReadonlySet<Purpose>,
     waitedMs: (file: string) => number,
   ): boolean {
-    const { changes, directories, following, replica } = this.#deps;
+    const { changes, directories, following, paths, replica } = this.#deps;
     // FS-5: a loss is reported once, and a tick may have received it while this cut was read.
     if (this.#failure !== undefined) throw this.#failure;
     invariant(changes.isRunning, "only the application's disk is published");
@@ -302,6 +301,12 @@ export class Publishing {
     // Its paths have no readings.
     const shared = directories.roots.find(({ isShared }) => isShared);
     if (shared) throw unloggablePath(sharedFault(shared));
+    invariant(
+      paths
+        .pending()
+        .every((file) => readings.has(file) || unread.has(file) || !directories.placeAt(file)),
+      "FS-4: a cut leaves out no change that it has taken",
+    );
     const removed = all.flatMap(({ at, content, base, kind }) => {
       const before = content || base === 0 || kind !== "read" ? undefined : replica.files.get(at);
       return before?.content ? { at, kind: before.content.kind } : [];
@@ -313,23 +318,19 @@ export class Publishing {
   }
 
   #settle({ cut, logged }: TakenCut): void {
-    const { changes, faults } = this.#deps;
-    const { reader, restless } = this.#cutter;
-    for (const [file, { at, isVolatile }] of cut.readings) {
-      if (isVolatile) this.#volatile.add(file);
-      else this.#volatile.delete(file);
-      changes.pending.delete(file);
+    const { paths } = this.#deps;
+    for (const [{ at, cursor, content, isVolatile }, version] of logged) {
+      const { file } = at;
       const cause = "a program outside the application keeps changing it";
-      if (restless.has(unitOf(file))) faults.set(file, { kind: "torn", path: nameOf(at), cause });
-      else faults.delete(file);
+      const isTorn = cut.externallyModified.has(unitOf(file));
+      paths.settle(file);
+      paths.set(file, "fault", isTorn ? { kind: "torn", path: nameOf(at), cause } : undefined);
+      paths.set(file, "isVolatile", isVolatile || undefined);
+      paths.set(file, "cursor", cursor && version && { ...cursor, index: version.index });
+      if (content === undefined) paths.set(file, "slow", undefined);
     }
     const nowMs = systemClock.monotonicMs();
-    for (const file of cut.unread) if (!changes.pending.has(file)) changes.pending.set(file, nowMs);
-    for (const [{ at, trail, content }, version] of logged) {
-      if (trail && version) reader.trails.set(at.file, { ...trail, index: version.index });
-      else reader.trails.delete(at.file);
-      if (content === undefined) faults.delete(`${at.file}\0slow`);
-    }
+    for (const file of cut.unread) paths.markPending(file, nowMs);
   }
 
   #record(logged: TakenCut["logged"], readMs: number): void {
@@ -337,10 +338,10 @@ export class Publishing {
     const known = logged.filter(([{ at }, version]) => version || record.get(at));
     if (known.length === 0) return;
     record.atOnce(() => {
-      for (const [{ at, stamp, trail, content, isVolatile }, version] of known) {
-        const text = content === undefined ? "none" : stampToRecord(stamp, readMs);
-        const isDoubted = isVolatile || trail?.appender !== undefined;
-        record.set(at, version && { ...version, stamp: isDoubted ? doubted(text) : text });
+      for (const [{ at, stamp, cursor, content, isVolatile }, version] of known) {
+        const found = content === undefined ? NO_STAMP : stamp;
+        const needsRecheck = isVolatile || cursor?.appender !== undefined || isRacy(found, readMs);
+        record.set(at, version && writtenAs(version, found, { needsRecheck }));
       }
     });
   }

@@ -20,7 +20,7 @@ const WATCH_LIMITS: Readonly<Record<string, string>> = {
     "the user has no inotify instance left, or the node no file descriptor: raise fs.inotify.max_user_instances, or the limit of open files",
 };
 
-type ChangesDeps = Pick<MemberDeps, "directories" | "replica" | "record" | "powerLoss" | "faults">;
+type ChangesDeps = Pick<MemberDeps, "directories" | "replica" | "record" | "powerLoss" | "paths">;
 
 /** What a cut has read so far. */
 type Readings = ReadonlyMap<
@@ -30,18 +30,12 @@ type Readings = ReadonlyMap<
 
 export class Changes {
   readonly watcher: Watcher;
-  /** The paths that were taken and are not done, with the time of their oldest change. */
-  readonly pending = new Map<string, number>();
   /** Only while the application has the disk is the loss of a directory an error. */
   isRunning = false;
   /** How often a listed directory, or a mount below one, was found to be another. */
   replacements = 0;
   onEvent = (): void => {};
   readonly #deps: ChangesDeps;
-  #reported = new Map<string, number>();
-  /** The reported paths below which everything may differ too. */
-  #moved = new Set<string>();
-  readonly #unwatched = new Set<string>();
 
   constructor(deps: ChangesDeps, barrierFile: string) {
     this.#deps = deps;
@@ -53,23 +47,18 @@ export class Changes {
   }
 
   get isEmpty(): boolean {
-    return this.#reported.size + this.pending.size === 0;
-  }
-
-  /** Every path that waits, with the time since which it does. */
-  *waiting(): Iterable<readonly [file: string, sinceMs: number]> {
-    yield* this.pending;
-    for (const one of this.#reported) if (!this.pending.has(one[0])) yield one;
+    return this.#deps.paths.having("change").size === 0;
   }
 
   /** The change of a side file is one of its database too. */
   report(file: string, isMoved = false): void {
-    if (!this.#reported.has(file)) {
+    const { directories, paths } = this.#deps;
+    const earlier = paths.reportOf(file);
+    if (earlier === undefined) {
       if (unitOf(file) !== file) this.report(unitOf(file));
-      if (this.#deps.directories.placeAt(file) === undefined) return;
-      this.#reported.set(file, systemClock.monotonicMs());
-    }
-    if (isMoved) this.#moved.add(file);
+      if (directories.placeAt(file) === undefined) return;
+      paths.report(file, { sinceMs: systemClock.monotonicMs(), isMoved });
+    } else if (isMoved && !earlier.isMoved) paths.report(file, { ...earlier, isMoved });
     this.onEvent();
   }
 
@@ -81,7 +70,7 @@ export class Changes {
 
   clear(): void {
     this.watcher.forgetAll();
-    for (const one of [this.pending, this.#reported, this.#moved, this.#unwatched]) one.clear();
+    this.#deps.paths.forgetChanges();
   }
 
   /** Finds what gives no event. @throws LostDirectory */
@@ -112,24 +101,27 @@ export class Changes {
    * @returns the paths that have changed since the last call
    */
   async take(pause: Pause, readings?: Readings, wasSuspended = false): Promise<Set<string>> {
-    const { directories } = this.#deps;
+    const { directories, paths } = this.#deps;
     this.poll({ withMounts: false });
-    const [reported, moved] = [this.#reported, this.#moved];
-    [this.#reported, this.#moved] = [new Map(), new Set()];
+    const reports = paths.takeReports();
+    const moved: string[] = [];
     const changed = new Set<string>();
     const add = (file: string, sinceMs = systemClock.monotonicMs()): void => {
       changed.add(file);
-      if (!this.pending.has(file)) this.pending.set(file, sinceMs);
+      paths.markPending(file, sinceMs);
     };
     const hasStamp = (file: string): boolean =>
       readings?.has(file) === true &&
       readings.get(file)?.stamp.text === orUndefined(() => stampOf(file, statOf(file)).text);
-    for (const [file, sinceMs] of reported)
-      if (!(wasSuspended && moved.has(file) && hasStamp(file))) add(file, sinceMs);
+    for (const [file, { sinceMs, isMoved }] of reports) {
+      if (isMoved) moved.push(file);
+      if (!(wasSuspended && isMoved && hasStamp(file))) add(file, sinceMs);
+    }
     try {
-      const tops = new Set([...moved].filter((file) => this.#isTree(file, readings)));
+      const tops = new Set(moved.filter((file) => this.#isTree(file, readings)));
       const all = directories.active.map(({ absolute }) => absolute);
-      const polled = readings === undefined ? [] : HAS_ORDERED_EVENTS ? [...this.#unwatched] : all;
+      const unwatched = HAS_ORDERED_EVENTS ? [...paths.having("unwatched")] : all;
+      const polled = readings === undefined ? [] : unwatched;
       if (tops.size + polled.length === 0) return changed;
       const scanned = new Set([...tops, ...polled]);
       const onDiffers = ({ file }: Place): void => void (readings?.has(file) || add(file));
@@ -189,7 +181,7 @@ export class Changes {
     const { files } = this.#deps.replica;
     const kind = files.get(at)?.content?.kind;
     if (kind === "directory" ? files.pathsBelow(at).length > 0 : kind) return true;
-    return [...this.waiting()].some(([file]) => file.startsWith(`${at.file}/`));
+    return this.#deps.paths.waiting().some(([file]) => file.startsWith(`${at.file}/`));
   }
 
   /** True if the disk, the record and the log agree, as far as that is known without a read. */
@@ -198,6 +190,7 @@ export class Changes {
     const [recorded, logged] = [record.get(at), replica.files.get(at)];
     if (recorded === undefined) return stats === undefined && logged?.content === undefined;
     return (
+      recorded.state === "written" &&
       recorded.index === logged?.index &&
       recorded.source === logged.source &&
       recorded.content?.kind === logged.content?.kind &&
@@ -212,7 +205,7 @@ export class Changes {
     const at = directories.placeAt(file);
     if (at === undefined) return false;
     if (at.path === "" || orUndefined(() => statOf(file))?.isDirectory()) return true;
-    const versions = [readings?.get(file), record.get(at), replica.files.get(at)];
+    const versions = [readings?.get(file), record.versionAt(at), replica.files.get(at)];
     return versions.some((one) => one?.content?.kind === "directory");
   }
 
@@ -252,11 +245,9 @@ export class Changes {
 
   /** @param cause - undefined if it is watched, or needs no watch */
   #setUnwatched(at: Place, cause: string | undefined): void {
-    const { faults } = this.#deps;
-    if (cause === undefined && this.#unwatched.delete(at.file)) faults.delete(`${at.file}\0`);
-    if (cause === undefined) return;
-    this.#unwatched.add(at.file);
-    faults.set(`${at.file}\0`, { kind: "unwatched", path: nameOf(at), cause });
+    const fault =
+      cause === undefined ? cause : ({ kind: "unwatched", path: nameOf(at), cause } as const);
+    this.#deps.paths.set(at.file, "unwatched", fault);
   }
 }
 

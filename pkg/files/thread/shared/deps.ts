@@ -1,6 +1,7 @@
 import type { SetAside } from "../../disk/set-aside.ts";
-import type { Fault, FilesHost, Transfer } from "../../protocol.ts";
+import type { FilesHost, Transfer } from "../../protocol.ts";
 import type { Directories } from "./directories.ts";
+import type { PathStates } from "./path-states.ts";
 import type { PowerLoss } from "./power-loss.ts";
 import type { FileRecord } from "./record.ts";
 import type { ReplicaAccess } from "./replica-access.ts";
@@ -25,8 +26,7 @@ export interface MemberDeps {
   readonly powerLoss: PowerLoss;
   readonly setAside: SetAside;
   readonly writers: WriterProcesses;
-  /** By the path on the disk. */
-  readonly faults: Map<string, Fault>;
+  readonly paths: PathStates;
   readonly progress: { transfer: Transfer | null; longestSuspensionMs: number };
   /** The node's own, on the volume of the log. */
   readonly directory: string;

@@ -4,43 +4,87 @@ import { rmSync } from "node:fs";
 import { systemClock } from "../../../runtime/node/time.ts";
 import { sqliteCodeOf } from "../../../sqlite/errors.ts";
 import { type Connection, connect, type Statement } from "../../../sqlite/file/connection.ts";
+import type { LoggedFile } from "../../../sqlite/file/file-tables.ts";
 import type { FileContent, FilePath } from "../../../sqlite/format/files.ts";
 import type { Stamp } from "../../disk/read-disk.ts";
 import { FILE_LIMITS } from "../../limits.ts";
 
-export interface RecordedFile {
-  readonly index: number;
-  readonly source: string;
-  readonly content?: FileContent | undefined;
-  /** See `stampToRecord`. */
+/** The disk had this version of the log. */
+export interface RecordedVersion extends LoggedFile {
+  readonly state: "written";
+  /** The text of the file's stamp, if an equal one proves that the content is unchanged. */
+  readonly stamp: string | undefined;
+  readonly inode: number | undefined;
+}
+
+/**
+ * - `overwriting`: the file is being changed in place, so it is between two versions.
+ * - `corrupt`: it differs from its digest, although it has this stamp.
+ *
+ * Both have an index below that of their version, so that neither counts as an edit of that version.
+ */
+export type RecordedFile =
+  | RecordedVersion
+  | (Pick<LoggedFile, "index" | "source"> &
+      (
+        | {
+            readonly state: "overwriting";
+            /** See `patchStates`. */
+            readonly states: readonly number[];
+            /** What the file has until its size is set. */
+            readonly former: FileContent | undefined;
+          }
+        | { readonly state: "corrupt"; readonly stamp: string | undefined }
+      ));
+
+/** A row of the record, as every release writes it. */
+interface StoredFile extends LoggedFile {
+  /** Empty if it proves nothing. */
   readonly stamp: string;
-  /** During a patch in place: see `patchStates`. */
+  readonly inode?: number | undefined;
   readonly states?: readonly number[];
-  /** During a patch in place: what the file has until its size is set. */
   readonly former?: FileContent | undefined;
 }
 
-/** The recorded content of a file that is being changed in place, or was found corrupt. */
-export const NO_VERSION: FileContent = {
-  kind: "file",
-  mode: 0,
-  mtimeMs: 0,
-  size: 0,
-  data: "patching",
-};
+/** The stored content of a file that has no version. */
+const NO_VERSION: FileContent = { kind: "file", mode: 0, mtimeMs: 0, size: 0, data: "patching" };
 
-/** A stamp that does not stand for the content yet matches no file, but still has the inode. */
-export function stampToRecord({ text, changedMs }: Stamp, readMs = systemClock.wallMs()): string {
-  const { racyMs } = FILE_LIMITS;
-  // The reading was at some time from `readMs` until now.
-  const isRacy = changedMs > readMs - racyMs && changedMs < systemClock.wallMs() + racyMs;
-  return isRacy ? doubted(text) : text;
+function decode(stored: StoredFile): RecordedFile {
+  const { index, source, content, inode, states, former } = stored;
+  const stamp = stored.stamp || undefined;
+  if (content?.kind !== NO_VERSION.kind || content.data !== NO_VERSION.data)
+    return { state: "written", index, source, content, stamp, inode };
+  return states === undefined
+    ? { state: "corrupt", index, source, stamp }
+    : { state: "overwriting", index, source, states, former };
 }
 
-export const doubted = (stamp: string): string => stamp.replace(/^\d+/, "?");
+function encode(file: RecordedFile): StoredFile {
+  const { state, ...fields } = file;
+  const stamp = file.state === "overwriting" ? "" : (file.stamp ?? "");
+  return { ...fields, stamp, content: file.state === "written" ? file.content : NO_VERSION };
+}
 
-export function inodeOf(recorded: RecordedFile | undefined): number | undefined {
-  return Number(/^[\d?]+ (\d+)/.exec(recorded?.stamp ?? "")?.[1]) || undefined;
+/** Whether a further change could have left the stamp as it is. @param readMs - when the reading began */
+export function isRacy({ changedMs }: Stamp, readMs: number): boolean {
+  const { racyMs } = FILE_LIMITS;
+  return changedMs > readMs - racyMs && changedMs < systemClock.wallMs() + racyMs;
+}
+
+/** @param needsRecheck - the stamp does not stand for the content, so the next scan reads the file */
+export function writtenAs(
+  { index, source, content }: LoggedFile,
+  { text, inode }: Stamp,
+  { needsRecheck }: { readonly needsRecheck: boolean },
+): RecordedVersion {
+  return {
+    state: "written",
+    index,
+    source,
+    content,
+    stamp: needsRecheck ? undefined : text,
+    inode,
+  };
 }
 
 const SCHEMA = `PRAGMA locking_mode = EXCLUSIVE; PRAGMA journal_mode = WAL; PRAGMA synchronous = NORMAL;
@@ -76,7 +120,27 @@ export class FileRecord {
 
   get({ root, path }: FilePath): RecordedFile | undefined {
     const json = this.#statements.get.get(root, path) as string | undefined;
-    return json === undefined ? undefined : JSON.parse(json);
+    return json === undefined ? undefined : decode(JSON.parse(json));
+  }
+
+  /** @returns undefined also if the file is between two versions, or corrupt */
+  versionAt(at: FilePath): RecordedVersion | undefined {
+    const file = this.get(at);
+    return file?.state === "written" ? file : undefined;
+  }
+
+  /** FS-1: call before the first byte of a file is changed in place. */
+  markOverwriting(
+    at: FilePath,
+    { index, source }: LoggedFile,
+    states: readonly number[],
+    former: FileContent | undefined,
+  ): void {
+    this.set(at, { state: "overwriting", index: index - 1, source, states, former });
+  }
+
+  markCorrupt(at: FilePath, { index, source, stamp }: RecordedVersion): void {
+    this.set(at, { state: "corrupt", index: index - 1, source, stamp });
   }
 
   pathsBelow({ root, path }: FilePath): string[] {
@@ -86,7 +150,7 @@ export class FileRecord {
 
   set({ root, path }: FilePath, file: RecordedFile | undefined): void {
     if (file === undefined) this.#statements.forget.run(root, path);
-    else this.#statements.set.run(root, path, JSON.stringify(file));
+    else this.#statements.set.run(root, path, JSON.stringify(encode(file)));
   }
 
   /** The highest index of any version. */

@@ -44,6 +44,11 @@ export class ReplicaAccess {
     }
   }
 
+  /** @throws Superseded */
+  get isInSnapshot(): boolean {
+    return this.#current().connection.inTransaction;
+  }
+
   /** A query of a closed connection fails with the driver's own error. @throws Superseded */
   throwIfClosed(): void {
     this.#current();
