@@ -18,7 +18,6 @@ import type { RunOptions } from "./command-line.ts";
 import { HealthCheck } from "./health-check.ts";
 import type { InstanceFacts } from "./instance-facts.ts";
 import { describeExit, startCommand } from "./start-command.ts";
-import { UnheldServer } from "./unheld-server.ts";
 
 /** An instance that has not opened the replicated file by then gets a warning. */
 const OPEN_WAIT_MS = 30_000;
@@ -46,8 +45,9 @@ export class CommandInstance implements Instance {
   readonly #check: HealthCheck | undefined;
   /** Undefined if no output is held. */
   readonly #output: ReturnType<ApplicationFiles["holdOutput"]>;
-  readonly #unheld = new UnheldServer(() => this.#pids());
   readonly #startMs = performance.now();
+  /** Whether it was listening when a check of its hold last passed; undefined before the first. */
+  #heldAs: boolean | undefined;
   #hasWarned = false;
   #failure: string | undefined;
 
@@ -74,6 +74,7 @@ export class CommandInstance implements Instance {
       this.#output?.end();
       return this.#launch.end();
     });
+    void this.#output?.watch({ port, pids: () => this.#pids(), fail: (cause) => this.fail(cause) });
     if (port === undefined) return;
     this.#portWatch = new PortWatch(port, () => this.#pids());
     if (healthPath !== undefined) this.#check = new HealthCheck(port, healthPath);
@@ -108,13 +109,14 @@ export class CommandInstance implements Instance {
     this.#judgeFiles(isUp && performance.now() - this.#startMs >= OPEN_WAIT_MS, false);
     const listener = isOwn ? "own" : found?.isOwn === false ? "other" : "none";
     const output = this.#output;
-    const refusal = output?.judgeServer(
-      output.hasListener ? undefined : await this.#unheld.find(isOwn),
-    );
+    // HO-5: a new listener has its own check before it serves.
+    if (output && isUp && this.#heldAs !== isOwn && !this.#heldAs && (await output.check()))
+      this.#heldAs = isOwn;
+    const isUnchecked = output !== undefined && isUp && this.#heldAs === undefined;
     const { blockedMs, isWaiting: usesDatabase } = this.#eventLoop();
     const isWaiting = usesDatabase || output?.isWaiting === true;
     // The path comes last, because an application writes it before it listens.
-    return { listener, checkFailure, refusal, blockedMs, isWaiting, defect: defect() };
+    return { listener, checkFailure, isUnchecked, blockedMs, isWaiting, defect: defect() };
   }
 
   async settle(onProgress: () => void): Promise<void> {

@@ -3,7 +3,7 @@ import {
   ProcessGroup,
   type ProcessGroupOptions,
 } from "../../pkg/runtime/node/process-group.ts";
-import { withPreload } from "./preload-option.ts";
+import { withPreload } from "../../pkg/wiring/sqlite/preload-option.ts";
 
 /** Starts the command with the preload, which every Node.js process below it inherits. */
 export function startCommand(

@@ -2,6 +2,7 @@
 
 import { isMainThread } from "node:worker_threads";
 import { holdOutput } from "../files/output/hold-output.ts";
+import { OUTPUT_VARIABLE } from "../files/output/protocol.ts";
 import { guardWrites } from "../files/unlisted/guard-calls.ts";
 import { guardAddonOpens } from "../files/unlisted/guard-drivers.ts";
 import { guardAddons } from "../wiring/sqlite/application/preload/guard-addons.ts";
@@ -9,6 +10,7 @@ import { refuseGuardCopies } from "../wiring/sqlite/application/preload/guard-co
 import { refuseListedScript } from "../wiring/sqlite/application/preload/listed-script.ts";
 import { createMissingFile } from "../wiring/sqlite/application/preload/missing-file.ts";
 import { isOwnProgram } from "../wiring/sqlite/application/preload/own-program.ts";
+import { restorePreload } from "../wiring/sqlite/application/preload/restore-preload.ts";
 import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early.ts";
 import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.ts";
 import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.ts";
@@ -26,10 +28,14 @@ if (!isOwnProgram()) {
   guardAddons();
   refuseGuardCopies();
   holdOutput();
+  restorePreload();
   if (isMainThread) {
     refuseListedScript();
     createMissingFile();
     startNodeEarly();
     warnUnlessOpened();
   }
+} else if (isMainThread && process.env[OUTPUT_VARIABLE]) {
+  // An instance may run `nornicctl`, whose connections would otherwise end it.
+  holdOutput();
 }

@@ -218,11 +218,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   files_set_aside: { ...WARNING, remedy: "see nornicctl files list --set-aside" },
   files_refused: UNLISTED,
   files_unlisted: UNLISTED,
-  files_unheld: {
-    ...WARNING,
-    remedy:
-      "serve from a Node.js process that keeps NODE_OPTIONS, or accept that with NORNICDB_FILES_SYNC_MODE=async on every member",
-  },
+  files_unheld: { ...WARNING, remedy: "serve from a Node.js process that keeps NODE_OPTIONS" },
   files_unencrypted: { ...WARNING, remedy: "set NORNICDB_BACKUP_ENCRYPTION_KEY_FILE" },
   no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },
   region_waiting: { ...WARNING, remedy: REGION_STATUS },

@@ -22,7 +22,7 @@ export class ServiceLog {
     const reason = notServing(seen, this.#options);
     const kind = reason?.kind ?? "serving";
     if (kind !== this.#current.kind) this.#current = { kind, sinceMs: ageMs };
-    const isDefect = kind === "path" || kind === "refused";
+    const isDefect = kind === "path";
     const delayMs = isDefect ? limits.defectMs : hasServed ? 0 : limits.slowStartMs;
     if (kind === this.#logged || ageMs - this.#current.sinceMs < delayMs) return;
     this.#logged = kind;

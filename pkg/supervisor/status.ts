@@ -30,7 +30,7 @@ function statusOfRunning(
   const { kind, cause } = reason;
   // A liveness probe must not end a migration or a bulk load.
   if (kind === "blocked" && !seen.isWaiting) return { state: "blocked", cause };
-  const isDefect = kind === "path" || kind === "refused";
+  const isDefect = kind === "path";
   if (hasServed || isDefect)
     return { state: "not_serving", cause, isWaiting: seen.isWaiting && !isDefect };
   return beforeService(state, cause, seen.listener === "other" ? `; ${cause}` : "");

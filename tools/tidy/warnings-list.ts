@@ -310,6 +310,12 @@ export const REFUSALS: readonly Refusal[] = [
     test: "WR-2 refuses new files and content past a limit",
   },
   {
+    warnings: ["problem files_unheld"],
+    reason: "In a cluster, an instance whose clients can reach unheld output is ended.",
+    file: "test/integration/sqlite/run-responses.test.ts",
+    test: "HO-5 is ended in a replicated mode",
+  },
+  {
     warnings: ["file_failed"],
     reason: "The instance that made the change was ended, or the member starts none.",
     file: "test/integration/sqlite/files-member.test.ts",
@@ -476,8 +482,6 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   // An application's files
   files_unlisted:
     "Only fs and the drivers are refused. A failover loses what a native module, another program or ATTACH wrote.",
-  "problem files_unheld":
-    "Only the probes fail. A client that ignores them gets responses that a failover can undo.",
   file_set_aside: WRONG_COPY,
   "problem files_set_aside": WRONG_COPY,
   files_not_supplied: WRONG_COPY,

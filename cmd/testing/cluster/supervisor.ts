@@ -3,7 +3,7 @@ import path from "node:path";
 import { fileURLToPath } from "node:url";
 import { messageOf } from "../../../pkg/base/message-of.ts";
 import { sh } from "../../../pkg/base/shell.ts";
-import { withPreload } from "../../run/preload-option.ts";
+import { withPreload } from "../../../pkg/wiring/sqlite/preload-option.ts";
 import { type Environment, LocalCluster, loopback } from "../launcher/index.ts";
 import { type Listening, type ProcessHandle, spawnCommand } from "../launcher/server-process.ts";
 import type { Controlled } from "./control.ts";

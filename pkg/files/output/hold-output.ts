@@ -1,7 +1,7 @@
-import { subscribe } from "node:diagnostics_channel";
 import { syncBuiltinESMExports } from "node:module";
 import { FILES_VARIABLE } from "../../runtime/node/writer-mark.ts";
 import { trackBegunWrites } from "./begun-writes.ts";
+import { claimSockets } from "./claim-sockets.ts";
 import { reportEdits } from "./edited-files.ts";
 import { holdSockets } from "./hold-sockets.ts";
 import { paceLargeWrites } from "./large-writes.ts";
@@ -18,13 +18,13 @@ export function holdOutput(): void {
     return;
   }
   const link = new OutputLink(socketFile, token);
-  holdSockets(link);
+  const isHeld = holdSockets(link);
   // A paced call wraps or replaces the tracked one, so no output waits for a whole large file.
   trackBegunWrites();
   paceLargeWrites(link);
   reportEdits(link);
   flushBeforeBlocking(link);
-  subscribe("tracing:net.server.listen:asyncEnd", () => link.onListening());
+  claimSockets(link, isHeld);
   syncBuiltinESMExports();
 }
 

@@ -4,6 +4,7 @@ import type { ChildProcess } from "node:child_process";
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
+import { isMainThread } from "node:worker_threads";
 import type { OutputLink } from "./link.ts";
 import {
   type Callback,
@@ -20,18 +21,28 @@ const pipesToChildren = new WeakSet<object>();
 
 type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue };
 
-export function holdSockets(link: OutputLink): void {
+/** @returns whether the hooks work: they use private members, which any release of Node.js may change */
+export function holdSockets(link: OutputLink): boolean {
+  const probe = new Socket().on("error", () => {});
+  let probedWrites = 0;
+  const queues = new WeakMap<Socket, SocketQueue>();
   const prototype = Socket.prototype as SocketInternals;
   const { _final: endNow } = prototype;
   const queueOf = (socket: SocketInternals): SocketQueue | undefined => {
     const handle: HeldHandle | null = socket._handle;
     // Node.js repeats the call when the socket has connected.
     if (!handle || socket.connecting) return undefined;
-    if (handle[QUEUE] === undefined && isConnection(socket))
+    if (handle[QUEUE] === undefined && isConnection(socket)) {
       handle[QUEUE] = new SocketQueue(link, socket, handle);
+      queues.set(socket, handle[QUEUE]);
+    }
     return handle[QUEUE];
   };
   prototype._writeGeneric = function (isVector, data, encoding, callback) {
+    if (this === probe) {
+      probedWrites += 1;
+      return callback();
+    }
     const queue = queueOf(this);
     if (queue === undefined) return writeNow.call(this, isVector, data, encoding, callback);
     return queue.write((isVector ? data : [{ chunk: data, encoding }]) as Chunk[], callback);
@@ -46,6 +57,33 @@ export function holdSockets(link: OutputLink): void {
   followPassedSockets(link);
   orderTlsAfterPlainText();
   routeHttp2ThroughSockets();
+  if (!isMainThread || process.send !== undefined) delayCallbacks(queues);
+  // A single chunk and several chunks take different methods.
+  probe.write("1");
+  probe.cork();
+  for (const chunk of ["2", "3"]) probe.write(chunk);
+  probe.uncork();
+  const isRecognized = link.socket !== undefined && isConnection(link.socket as SocketInternals);
+  return probedWrites === 2 && isRecognized && typeof writeNow === "function";
+}
+
+/**
+ * HO-3: a parent may end its worker or child as soon as that reports a write as complete. Only the
+ * application's callback waits. The stream's own would keep the next write from the same cut.
+ */
+function delayCallbacks(queues: WeakMap<Socket, SocketQueue>): void {
+  const { write } = Socket.prototype;
+  Socket.prototype.write = function (this: Socket, ...args: unknown[]) {
+    const delayed =
+      (callback: Callback): Callback =>
+      (error) => {
+        const queue = queues.get(this);
+        if (error || queue === undefined) callback(error);
+        else queue.whenSent(callback);
+      };
+    const given = args.map((one) => (typeof one === "function" ? delayed(one as Callback) : one));
+    return Reflect.apply(write, this, given);
+  };
 }
 
 /**

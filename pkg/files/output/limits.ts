@@ -18,4 +18,10 @@ export const OUTPUT_LIMITS = {
   pollMs: 50,
   /** After a barrier has taken this long, the instance is waiting for the cluster. */
   waitingMs: 500,
+  /** How long a process that is starting, or about to listen, has for its claim. */
+  claimWaitMs: 10_000,
+  /** How long a claim outlasts its socket. */
+  claimKeptMs: 60_000,
+  /** The pause between two checks of the hold grows with the instance's age and its descriptors. */
+  check: { intervalMsMin: 200, intervalMsMax: 3_000, shareOfAge: 1 / 4, msPerDescriptor: 1 },
 } as const;

@@ -7,7 +7,13 @@ import { codeOf } from "../../runtime/node/system-error.ts";
 import { repeatInBackground, systemTimers } from "../../runtime/node/time.ts";
 import { afterBegunWrites } from "./begun-writes.ts";
 import { OUTPUT_LIMITS } from "./limits.ts";
-import { encodeLine, lineDecoder, type NodeMessage, type ThreadMessage } from "./protocol.ts";
+import {
+  type Claim,
+  encodeLine,
+  lineDecoder,
+  type NodeMessage,
+  type ThreadMessage,
+} from "./protocol.ts";
 
 /** It must not call the application, which could use the link again. */
 export interface Waiter {
@@ -60,6 +66,11 @@ export class OutputLink {
     this.#write(encodeLine(["hello", token]));
   }
 
+  /** Undefined once the link is lost. */
+  get socket(): Socket | undefined {
+    return this.#socket;
+  }
+
   /** @returns the ticket of a barrier that begins after this call */
   wait(waiter: Waiter): number {
     if (this.#next.size === 0) systemTimers.soon(this.#ask);
@@ -97,8 +108,8 @@ export class OutputLink {
     this.#write(encodeLine(["edited", file]));
   }
 
-  onListening(): void {
-    this.#write(encodeLine(["listening"]));
+  claim(claim: Claim): void {
+    this.#write(encodeLine(["claim", claim]));
   }
 
   readonly #ask = (): void => {

@@ -11,10 +11,22 @@ export const OUTPUT_VARIABLE = "NORNIC_OUTPUT_LINK";
  */
 export const SEQUENTIAL_FLAGS = constants.O_RDONLY | constants.O_APPEND;
 
+/** HO-5: what a thread holds. Sockets are named by their inodes, which no namespace changes. */
+export interface Claim {
+  /** The socket of its link, by which its process is recognized. */
+  readonly link: number;
+  /** Set if the hooks do not work, to the version of Node.js. */
+  readonly unheldOn?: string | undefined;
+  /** It is about to have a listener, which a later claim names. */
+  readonly isAboutToListen: boolean;
+  readonly inspectorPort: number;
+  /** A new listener. */
+  readonly listener?: number | undefined;
+}
+
 export type ThreadMessage =
   | readonly [kind: "hello", token: string]
-  /** The thread has a listener. */
-  | readonly [kind: "listening"]
+  | readonly [kind: "claim", claim: Claim]
   /** The thread has opened or written this large file in place. */
   | readonly [kind: "edited", file: string]
   /** Tickets increase, so the response to one also decides all earlier ones. */

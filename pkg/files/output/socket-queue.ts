@@ -57,6 +57,9 @@ export class SocketQueue implements Waiter {
   /** TLS takes one write at a time. */
   #isWriting = false;
   readonly #onDrained: Callback[] = [];
+  readonly #onSent: { readonly ticket: number; readonly callback: Callback }[] = [];
+  /** Why held output was dropped. */
+  #error: Error | undefined;
   /** The last write was not accepted, and its callback waits. */
   #pending: "large" | "before handshake" | undefined;
   #closeHandle: (() => void) | undefined;
@@ -106,6 +109,12 @@ export class SocketQueue implements Waiter {
     this.#onDrained.push(AsyncResource.bind(callback));
   }
 
+  /** Calls back, in order, when the kernel has everything that was written so far. */
+  whenSent(callback: Callback): void {
+    this.#onSent.push({ ticket: this.#lastTicket, callback: AsyncResource.bind(callback) });
+    if (this.isEmpty) this.#reportSent(this.#lastTicket);
+  }
+
   onBarrier(ticket: number, failure: string | undefined): void {
     if (ticket <= this.#passedTicket) return;
     if (failure !== undefined) {
@@ -120,6 +129,12 @@ export class SocketQueue implements Waiter {
   #hold(): number {
     this.#lastTicket = this.#link.wait(this);
     return this.#lastTicket;
+  }
+
+  #reportSent(ticket: number): void {
+    const later = this.#onSent.findIndex((one) => one.ticket > ticket);
+    for (const { callback } of this.#onSent.splice(0, later < 0 ? Infinity : later))
+      nextTick(() => callback(this.#error ?? null));
   }
 
   #advance(): void {
@@ -139,11 +154,13 @@ export class SocketQueue implements Waiter {
     const [first] = chunks;
     // Writing to TLS whose connection is closed would use freed memory.
     if (first === undefined || this.#handle._parentWrap?.destroyed) return;
+    const ticket = this.#passedTicket;
     const onWritten: Callback = (error) => {
       this.#isWriting = false;
       for (const { chunk } of chunks) this.#bytes -= chunk.length;
-      if (error) this.#fail(error);
-      else this.#advance();
+      if (error) return this.#fail(error);
+      this.#reportSent(ticket);
+      this.#advance();
     };
     // A socket that was destroyed, or sent to another process, no longer has its handle.
     const target: SocketInternals =
@@ -191,6 +208,8 @@ export class SocketQueue implements Waiter {
     this.#pending = undefined;
     this.#cancelLinger?.();
     closeHandle?.();
+    this.#error ??= error;
+    this.#reportSent(this.#lastTicket);
     if (this.#onDrained.length === 0) return;
     for (const callback of this.#onDrained.splice(0)) nextTick(() => callback(error));
   }

@@ -37,6 +37,7 @@ export function fileHandlers(host: FilesHost) {
       output = new OutputLinks({ member, paths, host }, setup);
     },
     endOutput: (token: string) => (output?.token === token ? output.end() : undefined),
+    takeClaims: async (token: string) => (output?.token === token ? output.takeClaims() : []),
     noteUnheldServer: () => member.setHeld(false),
     newRoots: () => member.newRoots(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),

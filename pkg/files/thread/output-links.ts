@@ -6,10 +6,11 @@ import { messageOf } from "../../base/message-of.ts";
 import { ReadLease } from "../../replication/driver/read-lease.ts";
 import { delay } from "../../runtime/index.ts";
 import { canonicalPath } from "../../runtime/node/canonical-path.ts";
-import { processMs, systemClock, systemTimers } from "../../runtime/node/time.ts";
+import { nextTurn, processMs, systemClock, systemTimers } from "../../runtime/node/time.ts";
 import type { ListedPaths } from "../listed-paths.ts";
 import { OUTPUT_LIMITS } from "../output/limits.ts";
 import {
+  type Claim,
   encodeLine,
   lineDecoder,
   type NodeMessage,
@@ -32,7 +33,8 @@ export class OutputLinks {
   readonly #term: number;
   readonly #state: OutputState;
   readonly #links = new Set<Socket>();
-  readonly #listeners = new Set<Socket>();
+  readonly #claims: Claim[] = [];
+  #acceptedCount = 0;
   /** The barriers without a response, oldest first. */
   readonly #waits = new Set<{ readonly sinceMs: number }>();
   #lease: ReadLease | undefined;
@@ -46,11 +48,8 @@ export class OutputLinks {
 
   accept(socket: Socket): void {
     const decode = lineDecoder<ThreadMessage>((message) => this.#onMessage(socket, message));
-    socket.on("close", () => {
-      this.#links.delete(socket);
-      this.#listeners.delete(socket);
-      this.#state.publishListeners(this.#listeners.size);
-    });
+    this.#acceptedCount += 1;
+    socket.on("close", () => this.#links.delete(socket));
     socket.setEncoding("utf8").on("data", (text: string) => {
       try {
         decode(text);
@@ -58,6 +57,16 @@ export class OutputLinks {
         socket.destroy();
       }
     });
+  }
+
+  /** @returns every claim that a thread has sent before this call, once */
+  async takeClaims(): Promise<Claim[]> {
+    // Each turn accepts one waiting link, and the next one reads it.
+    for (let count = -1; count !== this.#acceptedCount;) {
+      count = this.#acceptedCount;
+      await nextTurn().then(nextTurn);
+    }
+    return this.#claims.splice(0);
   }
 
   end(): void {
@@ -70,8 +79,7 @@ export class OutputLinks {
       if (this.#state.isFenced || message[1] !== this.token)
         throw new Error("its instance has ended");
       this.#links.add(socket);
-    } else if (message[0] === "listening")
-      this.#state.publishListeners(this.#listeners.add(socket).size);
+    } else if (message[0] === "claim") this.#claims.push(message[1]);
     else if (message[0] === "barrier") void this.#pass(socket, message[1]);
     else if (message[0] === "edited") this.#deps.member.onEdited(message[1]);
     else if (message[0] === "stage") {

@@ -1,10 +1,9 @@
 import { processMs } from "../../runtime/node/time.ts";
 
 const IS_FENCED = 0;
-const LISTENERS = 1;
 /** The start of the oldest barrier without a response; 0 if there is none. */
-const WAITING_SINCE_MS = 2;
-const CELLS = 3;
+const WAITING_SINCE_MS = 1;
+const CELLS = 2;
 
 /** What the node's thread and the thread of the files share about the held output of one instance. */
 export class OutputState {
@@ -18,10 +17,6 @@ export class OutputState {
     return Atomics.load(this.memory, IS_FENCED) !== 0n;
   }
 
-  get hasListener(): boolean {
-    return Atomics.load(this.memory, LISTENERS) !== 0n;
-  }
-
   get waitedMs(): number {
     const sinceMs = Number(Atomics.load(this.memory, WAITING_SINCE_MS));
     return sinceMs === 0 ? 0 : processMs() - sinceMs;
@@ -29,10 +24,6 @@ export class OutputState {
 
   fence(): void {
     Atomics.store(this.memory, IS_FENCED, 1n);
-  }
-
-  publishListeners(count: number): void {
-    Atomics.store(this.memory, LISTENERS, BigInt(count));
   }
 
   /** @param sinceMs - of `processMs` */

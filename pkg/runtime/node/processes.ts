@@ -87,6 +87,12 @@ export function argumentsOf(pid: number): string[] {
   return read(pid, "cmdline").split("\0");
 }
 
+/** Also if an update has replaced its program, or a distribution has added the version to the name. */
+export function runsNode(pid: number): boolean {
+  const program = orEmpty(() => readlinkSync(`/proc/${pid}/exe`)).replace(/ \(deleted\)$/, "");
+  return program === process.execPath || /^node(js)?(-?\d+)?$/.test(path.basename(program));
+}
+
 export function kindOf(pid: number): "shell" | "package manager" | "node" | "other" {
   const program = path.basename(orEmpty(() => readlinkSync(`/proc/${pid}/exe`)));
   if (SHELL.test(program)) return "shell";

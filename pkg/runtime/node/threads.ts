@@ -20,10 +20,16 @@ export function threadProgram(name: string, moduleUrl: string | undefined): URL 
 }
 
 const OWN_THREAD = "isNornicThread";
+const OWN_PROGRAM = `data:text/javascript,globalThis.${OWN_THREAD}`;
 
 /** True in a thread from `startThread`, once the preloads that it inherits have run. */
 export function isOwnThread(): boolean {
   return OWN_THREAD in globalThis;
+}
+
+/** @param program - the first argument of `new Worker` */
+export function isOwnThreadProgram(program: unknown): boolean {
+  return program instanceof URL && program.href.startsWith(OWN_PROGRAM);
 }
 
 /**
@@ -31,11 +37,8 @@ export function isOwnThread(): boolean {
  * Node.js refuses a file as the entry point under `--input-type`, so a `data:` module imports it.
  */
 export function startThread(program: URL, options: WorkerOptions): Worker {
-  const source = `globalThis.${OWN_THREAD} = true; await import(${JSON.stringify(program.href)});`;
-  return new Worker(
-    new URL(`data:text/javascript,${encodeURIComponent(source)}`),
-    withinPlan(options),
-  );
+  const rest = ` = true; await import(${JSON.stringify(program.href)});`;
+  return new Worker(new URL(OWN_PROGRAM + encodeURIComponent(rest)), withinPlan(options));
 }
 
 function withinPlan(options: WorkerOptions): WorkerOptions {

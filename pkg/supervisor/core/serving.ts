@@ -7,7 +7,7 @@ import { BLOCKED_MS, blockedText } from "../../replication/client/application-st
 import type { Observation, Progress, SupervisorOptions, SupervisorStep } from "./state.ts";
 
 export interface NotServing {
-  readonly kind: "listener" | "blocked" | "check" | "path" | "refused";
+  readonly kind: "listener" | "blocked" | "check" | "path";
   readonly cause: string;
 }
 
@@ -15,7 +15,7 @@ export interface NotServing {
 export function notServing(seen: Observation, { port }: SupervisorOptions): NotServing | undefined {
   if (seen.defect !== undefined)
     return { kind: "path", cause: `the application's path is defective: ${seen.defect.cause}` };
-  if (seen.refusal !== undefined) return { kind: "refused", cause: seen.refusal };
+  if (seen.isUnchecked) return { kind: "check", cause: "its output is not yet known to be held" };
   if (port !== undefined && seen.listener !== "own") {
     const other = seen.listener === "other" ? ", which another program holds" : "";
     const cause = `the application does not accept connections on PORT (${port})${other}`;

@@ -20,8 +20,8 @@ export interface Observation {
   readonly checkFailure: string | undefined;
   /** What is wrong at the application's path. With `isOfMember`, the instance has not written it. */
   readonly defect: { readonly cause: string; readonly isOfMember: boolean } | undefined;
-  /** Why it must not serve although it listens: its responses would not wait for its files. */
-  readonly refusal?: string | undefined;
+  /** It is not yet known whether its output waits for its files. */
+  readonly isUnchecked?: boolean | undefined;
   /** It is in a database call or a transaction, it waits for a cut, or the cluster accepts no writes. */
   readonly isWaiting: boolean;
   /** Set while a statement stalls this leader's writer. It is `excused` if a migration may run it. */

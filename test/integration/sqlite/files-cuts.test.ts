@@ -571,12 +571,12 @@ it("HO-2 a borrowed lease releases output until it is revoked, and nothing does 
   socket.on("data", (text) => {
     received += text;
   });
-  socket.write(encodeLine(["hello", "t"]) + encodeLine(["listening"]));
+  socket.write(encodeLine(["hello", "t"]) + encodeLine(["claim", { link: 7 }]));
   for (const ticket of [1, 2]) {
     socket.write(encodeLine(["barrier", ticket]));
     await once(socket, "data");
   }
-  expect([confirmations, state.hasListener, state.waitedMs]).toEqual([1, true, 0]);
+  expect([confirmations, await links.takeClaims(), state.waitedMs]).toEqual([1, [{ link: 7 }], 0]);
   leads = false;
   grantor.check();
   socket.write(encodeLine(["barrier", 3]));

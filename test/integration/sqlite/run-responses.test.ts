@@ -2,7 +2,7 @@ import { once } from "node:events";
 import { existsSync, readFileSync, rmSync } from "node:fs";
 import { createServer, get } from "node:http";
 import { connect as connectHttp2 } from "node:http2";
-import { type AddressInfo, connect, type Socket } from "node:net";
+import { type AddressInfo, connect, createServer as createNetServer, type Socket } from "node:net";
 import path from "node:path";
 import { setTimeout as sleep } from "node:timers/promises";
 import { connect as connectTls } from "node:tls";
@@ -202,34 +202,107 @@ it("HO-1 the first instance on the data of 0.9.0 holds its output", async () => 
   expect(await respondsWithoutNode(machine, "first")).toBe(false);
 });
 
+it("HO-3 a write whose callback has run arrives, although its worker or child is then ended", async () => {
+  const received: string[] = [];
+  const server = createNetServer((socket) =>
+    socket.on("error", ignore).on("data", (text) => received.push(`${text}`)),
+  ).listen(0, host);
+  onTestFinished(() => void server.close());
+  await once(server, "listening");
+  const [machine] = await machinesOf("standalone");
+  const { port } = server.address() as AddressInfo;
+  machine.write(
+    "app.cjs",
+    `const { Worker, parentPort } = require("worker_threads");
+    const name = process.argv[2];
+    const ended = (one, end) => new Promise((done) => one.on("message", end).on("exit", done));
+    async function main() {
+      for (const name of ["a", "b", "c"]) {
+        const worker = new Worker(__filename, { argv: [name] });
+        await ended(worker, () => worker.terminate());
+      }
+      const child = require("child_process").fork(__filename, ["d"]);
+      await ended(child, () => child.kill("SIGKILL"));
+      new Worker(__filename, { argv: ["e"] }).on("message", () => process.exit());
+    }
+    if (name === undefined) main();
+    else {
+      const socket = require("net").connect(${port}, "${host}", () => {
+        require("fs").writeFileSync("data/" + name, name);
+        socket.write(name, () => (parentPort ? parentPort.postMessage(1) : process.send(1)));
+      });
+    }`,
+  );
+  machine.write("data/first", "");
+  expect(await machine.run(["node", "app.cjs"]).exited, machine.current.err).toBe(0);
+  await until("the last write arrives", async () => received.includes("e"));
+  expect(received.join()).toBe("a,b,c,d,e");
+});
+
 describe("a server without the preload", requires("linux"), () => {
-  const script = `require("http").createServer().listen(process.env.PORT, "${host}", () => console.log("listens"))`;
-  const NATIVE = ["env", "-u", "NODE_OPTIONS", "node", "-e", script];
-  const NAMED = /node listens without the preload.*NORNICDB_FILES_SYNC_MODE=async/s;
+  const FILES = {
+    "server.cjs": `require("http").createServer().listen(process.env.PORT, "${host}", () => console.log("listens"))`,
+    "beside.cjs": `require("net").createServer().listen(0, "${host}");`,
+    "native.cjs": `const handle = require("net")._createServerHandle("${host}", 0, 4);
+      handle.onconnection = () => {}; handle.listen(1); require("./server.cjs");`,
+    // As a release of Node.js would, in which the hooked method has another name.
+    "renamed.cjs": `const { prototype } = require("net").Socket, write = prototype._writeGeneric;
+      prototype._write = function (...args) { write.call(this, false, ...args); };
+      prototype._writev = function (chunks, done) { write.call(this, true, chunks, "", done); };
+      delete prototype._writeGeneric;`,
+    "manager.cjs": `const { fork, execFileSync } = require("child_process");
+      const env = { NODE_OPTIONS: "--max-old-space-size=512", PORT: process.env.PORT };
+      const read = ["-p", "process.env.NODE_OPTIONS"];
+      console.log("options", execFileSync(process.execPath, read, { env, encoding: "utf8" }));
+      require("inspector").open(0, "${host}");
+      new (require("worker_threads").Worker)("./beside.cjs", { env: {} }).on("online", () => fork("server.cjs", { env }));`,
+  };
+  const REPLACED = "NODE_OPTIONS=--max-old-space-size=512 node server.cjs";
 
   async function singleVoter(): Promise<Server> {
     const [env] = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
     const [own] = env.NORNICDB_CLUSTER_RAFT_PEERS.split(",");
-    return Server.create({ ...env, NORNICDB_CLUSTER_RAFT_PEERS: own });
+    return Server.create({ ...env, NORNICDB_CLUSTER_RAFT_PEERS: own }, FILES);
   }
 
-  async function expectServing(server: Server): Promise<void> {
-    await server.run(NATIVE).prints("listens");
+  async function expectServing(server: Server, script: string): Promise<void> {
+    await server.run(["sh", "-c", script]).prints("listens");
     await server.serves();
   }
 
-  it("HO-5 does not serve in a replicated mode, unless the mode is async", async () => {
+  it("HO-5 is ended in a replicated mode, unless the mode is async", async () => {
     const server = await singleVoter();
-    await server.run(NATIVE).prints("does not serve: node listens without the preload");
-    expect(await server.passes("/serving")).toBe(false);
-    await server.current.signal("SIGTERM");
+    const causes = {
+      [`node beside.cjs & ${REPLACED}`]: "its NODE_OPTIONS or its environment was replaced",
+      "node native.cjs": "through a native module",
+      'NODE_OPTIONS="-r ./renamed.cjs $NODE_OPTIONS" node server.cjs': `on Node.js ${process.version}`,
+    };
+    for (const [script, cause] of Object.entries(causes)) {
+      const run = server.run(["sh", "-c", script]);
+      await run.prints(cause);
+      expect(run.err).toMatch(/command was ended \(node \w+\.cjs \(process \d+\) listens on port/);
+      expect(await server.passes("/serving")).toBe(false);
+      await run.signal("SIGTERM");
+    }
     Object.assign(server.settings, { NORNICDB_FILES_SYNC_MODE: "async" });
-    await expectServing(server);
+    await expectServing(server, REPLACED);
+  });
+
+  it("HO-8 gets it back from a parent that replaces its environment", async () => {
+    const server = await singleVoter();
+    await expectServing(server, "node manager.cjs");
+    expect(server.current.printed("options")[0]).toMatch(
+      /register\.cjs" --max-old-space-size=512$/,
+    );
+    expect(await server.ctl("doctor")).not.toContain("files_unheld");
+    expect(server.current.err).not.toContain("was ended");
   });
 
   it("HO-5 serves standalone, and doctor names it", async () => {
-    const server = await Server.create({ NORNICDB_FILES: "data" });
-    await expectServing(server);
-    expect(await server.ctl("doctor")).toMatch(NAMED);
+    const server = await Server.create({ NORNICDB_FILES: "data" }, FILES);
+    await expectServing(server, REPLACED);
+    expect(await server.ctl("doctor")).toMatch(
+      /node server\.cjs .* without the preload.*NORNICDB_FILES_SYNC_MODE=async/s,
+    );
   });
 });

@@ -12,5 +12,6 @@ export function withPreload(nodeOptions = ""): string {
   const file = fileURLToPath(new URL("./register.cjs", import.meta.url));
   const [first = ""] = RESOLVER.exec(nodeOptions) ?? [];
   const option = `--require "${file.replace(/["\\]/g, "\\$&")}"`;
+  if (nodeOptions.includes(option)) return nodeOptions;
   return `${first} ${option} ${nodeOptions.slice(first.length)}`.trim();
 }
