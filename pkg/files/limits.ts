@@ -51,6 +51,8 @@ export const FILE_LIMITS = {
   namedMax: 5,
   /** How long a member has for each response while the first files are collected. */
   seedResponseMs: 5_000,
+  /** The files of a path that a member names when the members compare their disks. */
+  inventoryFilesMax: 1_000,
   /** The scan for files that are not listed. */
   scannedEntriesMax: 20_000,
   /** The directories with unlisted writes that are recorded, and the files of each. */

@@ -199,6 +199,7 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
     remedy: "put the file into a directory that the node's user can write, and restart",
   },
   sqlite_file_created: { ...WARNING, remedy: "run tools with their own SQLite on an export" },
+  files_undecided: { ...ERROR, remedy: "name a member with nornicctl files choose MEMBER" },
   files_omitted: { ...ERROR, remedy: "give every member the same NORNICDB_FILES" },
   files_unwritable: {
     severity: "degraded",

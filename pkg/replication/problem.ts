@@ -67,6 +67,7 @@ export type ProblemCode =
   | "sqlite_file_replaced"
   | "sqlite_file_unguarded"
   | "sqlite_file_created"
+  | "files_undecided"
   | "files_omitted"
   | "files_unwritable"
   | "files_not_replicated"

@@ -316,6 +316,12 @@ export const REFUSALS: readonly Refusal[] = [
     test: "HO-5 is ended in a replicated mode",
   },
   {
+    warnings: ["file_set_aside", "problem files_set_aside"],
+    reason: "The files are kept. No instance starts on one of several differing first copies.",
+    file: "test/integration/sqlite/run-files.test.ts",
+    test: "FS-14 asks which copy is right at the first start",
+  },
+  {
     warnings: ["file_failed"],
     reason: "The instance that made the change was ended, or the member starts none.",
     file: "test/integration/sqlite/files-member.test.ts",
@@ -470,8 +476,6 @@ export const CHOSEN: Readonly<Record<string, string>> = {
   "so it is written as rows": "The user's --query returns such values, and all are written.",
 };
 
-const WRONG_COPY =
-  "At a first start the leader's copy wins, so an empty database may serve while the real one is set aside.";
 const GUARD = "A job that archives only the named database, as with tar, saves the guard.";
 
 /** Defaults that can still do harm. Each needs another default or a refusal. */
@@ -482,9 +486,6 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
   // An application's files
   files_unlisted:
     "Only fs and the drivers are refused. A failover loses what a native module, another program or ATTACH wrote.",
-  file_set_aside: WRONG_COPY,
-  "problem files_set_aside": WRONG_COPY,
-  files_not_supplied: WRONG_COPY,
   "problem files_unencrypted":
     "Without a key, the secrets among the listed files are readable in the backup.",
   sqlite_file_guarded: GUARD,

@@ -1,6 +1,5 @@
 /** In the node's thread: decides the phase of the files from the leadership, and sends their entries. */
 
-import { existsSync } from "node:fs";
 import { messageOf } from "../../base/message-of.ts";
 import type { FloorGate } from "../../replication/client/floor-gate.ts";
 import type { AnyReplicator } from "../../replication/client/index.ts";
@@ -15,7 +14,6 @@ import { FILES_VARIABLE, writerMark } from "../../runtime/node/writer-mark.ts";
 import type { FilesEntry } from "../../sqlite/format/files.ts";
 import type { SqliteMachine } from "../../sqlite/replica/machine.ts";
 import type { Sender } from "../../sqlite/session/sender.ts";
-import { hasSqliteHeader } from "../disk/side-files.ts";
 import { FILE_LIMITS } from "../limits.ts";
 import type { FileSettings } from "../listed-paths.ts";
 import type { Leadership, MemberStatus, SendOptions } from "../protocol.ts";
@@ -79,7 +77,6 @@ export class FileService {
 
   private constructor(deps: FileServiceDeps) {
     const { settings, replicator, machine, logger } = deps;
-    const { database } = settings;
     this.#deps = deps;
     this.#thread = startFilesThread({
       send: (...args) => this.#send(...args),
@@ -104,9 +101,9 @@ export class FileService {
     });
     this.#seeding = new Seeding({
       logger,
-      memberCalls: replicator.memberCalls,
-      wasAdopted:
-        database !== undefined && (hasSqliteHeader(database) || existsSync(`${database}.original`)),
+      replicator,
+      settings,
+      ranLastInstance: () => this.#thread.calls.call("ranLastInstance", []),
       supply: (roots) => this.#supply(roots),
     });
   }
@@ -127,7 +124,10 @@ export class FileService {
     });
     sender.beforeCommit = () =>
       service.#state.name === "publishing" ? calls.call("beforeCommit", []) : undefined;
-    reportStateProblems(replicator, () => problemsOf(service.status, settings));
+    reportStateProblems(replicator, () => [
+      ...service.#seeding.problems(),
+      ...problemsOf(service.status, settings),
+    ]);
     return service;
   }
 
@@ -227,6 +227,11 @@ export class FileService {
     return this.#thread.calls.call("listSetAside", []);
   }
 
+  /** See `Seeding.choose`. */
+  choose(member: string): Promise<void> {
+    return this.#seeding.choose(member);
+  }
+
   /** See `publishSet`. */
   async publish(set: string, paths: readonly string[]): Promise<string[]> {
     await this.#deps.floor.pass();
@@ -298,15 +303,16 @@ export class FileService {
     return this.#compare(async (signal) => {
       const roots = await calls.call("newRoots", []);
       this.#mustRestart = false;
-      const own = async (): Promise<void> => {
+      const own = async (supplied: readonly string[]): Promise<void> => {
         signal.throwIfAborted();
-        await calls.call("seed", [roots, term]);
+        await calls.call("seed", [supplied, term]);
       };
       if (roots.length > 0) {
-        if (replicator.mode() === "standalone") await own();
-        else await this.#seeding.collect(roots, own, { isOwnFirst: this.#hasInstance, signal });
+        if (replicator.mode() === "standalone") await own(roots);
+        else await this.#seeding.collect(roots, own, signal);
         signal.throwIfAborted();
         await calls.call("markSeeded", [roots, term]);
+        this.#seeding.finish();
       }
       signal.throwIfAborted();
       await calls.call("start", [term]);

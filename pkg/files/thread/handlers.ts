@@ -40,6 +40,7 @@ export function fileHandlers(host: FilesHost) {
     takeClaims: async (token: string) => (output?.token === token ? output.takeClaims() : []),
     noteUnheldServer: () => member.setHeld(false),
     newRoots: () => member.newRoots(),
+    ranLastInstance: () => member.ranLastInstance(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),
     markSeeded: (roots: readonly string[], term: number) => member.markSeeded(roots, term),
     start: (term: number) => member.start(term),

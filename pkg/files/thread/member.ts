@@ -51,6 +51,9 @@ interface LastInstance {
   readonly isHeld?: boolean;
 }
 
+/** In the record: the source of the last instance that this member has started. */
+const LAST_SOURCE = "last source";
+
 type State = { readonly stay: Stay; readonly following: Following; abort(): void } & (
   | { phase: "seeding" | "starting" | "idle" }
   | { phase: "running"; readonly publishing: Publishing }
@@ -116,6 +119,13 @@ export class FileMember {
     return this.#deps.directories.roots.flatMap(({ name }) => (isSeeded(name, totals) ? [] : name));
   }
 
+  /** Every start has an entry, so no member has started an instance since. */
+  async ranLastInstance(): Promise<boolean> {
+    const files = await this.#view.open();
+    const source = this.#deps.record.state(LAST_SOURCE);
+    return source !== undefined && files.lastIndexOf(source) === files.totals().index;
+  }
+
   /**
    * Publishes those of this member's files that the log lacks.
    * @throws ReplicationError `INVALID` if one cannot be logged
@@ -176,6 +186,7 @@ export class FileMember {
     hasStarted = true;
     const { layout, mountIds } = this.#deps.directories;
     this.#setUnclean({ source: stay.source, layout, mountIds });
+    this.#deps.record.atOnce(() => this.#deps.record.setState(LAST_SOURCE, stay.source));
     this.#ownSource = stay.source;
     this.#isHeldKnown = false;
   }

@@ -54,20 +54,30 @@ it("FS-4 the files move with the primary of a pair", repetition(), async () => {
   await checkUploads(machines, active);
 });
 
-it("FS-1 takes the union at the first start, and lets an operator publish a follower's change", async () => {
-  const environments = await clusterEnvironments("raft", { NORNICDB_FILES: "data" });
+it("FS-1 FS-14 asks which copy is right at the first start, and lets an operator publish a follower's change", async () => {
+  const environments = await clusterEnvironments("raft", { NORNICDB_FILES: "data,uploads" });
+  const files = [
+    { "data/key": "stray", "data/journal": "x" },
+    { "uploads/a": "x", "data/.gitkeep": "" },
+    { "data/key": "right" },
+  ];
   const machines = environments.map(
-    (env, at) => new Machine(env, { "app.cjs": IDLE + STAY, [`data/${at}`]: "x" }),
+    (env, at) => new Machine(env, { "app.cjs": IDLE + STAY, ...files[at] }),
   );
-  const adopted = machines[2];
-  await adopted.node(["-e", `${IDLE} fs.writeFileSync("data/key", "adopted")`]).exited;
-  machines[0].write("data/key", "stray");
   for (const machine of machines) machine.run(["node", "app.cjs"]);
+  const differ = "the copies of data on a, c differ in data/journal, data/key";
+  const isAsking = ({ current }: Machine) => current.err.includes(differ);
+  const leader = await until("the leader asks", async () => machines.find(isAsking), POLLS);
+  const follower = machines.find((one) => one !== leader);
+  const doctor = await nornicctl(follower, "doctor");
+  expect(doctor).toEqual({ exit: 2, text: expect.stringContaining(differ) });
+  expect((await nornicctl(follower, "files", "choose", "b")).text).toContain("copy of a or c");
+  expect(machines.flatMap(({ current }) => current.lines)).toEqual([]);
+  expect((await nornicctl(follower, "files", "choose", "c")).exit).toBe(0);
   const isActive = ({ current }: Machine) => current.lines.includes("running");
-  const active = await until("the application runs", async () => machines.find(isActive), 1_200);
-  expect(["0", "1", "2", "key"].map((name) => textOf(active, `data/${name}`)).join()).toBe(
-    "x,x,x,adopted",
-  );
+  const active = await until("the application runs", async () => machines.find(isActive), POLLS);
+  expect(["data/key", "uploads/a"].map((name) => textOf(active, name))).toEqual(["right", "x"]);
+  expect(existsSync(active.at("data/journal"))).toBe(false);
 
   const idle = machines.findLast((one) => one !== active);
   const edit = idle.once(["node", "-e", `fs.appendFileSync("data/key", ", rotated")`]);
@@ -75,11 +85,11 @@ it("FS-1 takes the union at the first start, and lets an operator publish a foll
   expect(edit.err).toContain("nornicctl files publish");
   expect((await nornicctl(active, "doctor")).text).toContain("files_set_aside");
   const listed = JSON.parse((await nornicctl(idle, "files", "list", "--set-aside", "--json")).text);
-  const { set, file } = listed.files.at(-1);
-  expect(readFileSync(file, "utf8")).toBe("adopted, rotated");
+  const { set, file } = listed.files.findLast(({ path }) => path === "data/key");
+  expect(readFileSync(file, "utf8")).toBe("right, rotated");
   expect((await nornicctl(idle, "files", "publish", set)).text).toContain("published data/key");
-  await until("the leader has it", async () => textOf(active, "data/key") === "adopted, rotated");
-  expect((await nornicctl(active, "status")).text).toMatch(/files +4, 19 bytes; lag/);
+  await until("the leader has it", async () => textOf(active, "data/key") === "right, rotated");
+  expect((await nornicctl(active, "status")).text).toMatch(/files +2, 15 bytes; lag/);
   expect((await nornicctl(idle, "verify")).exit).toBe(0);
 });
 

@@ -19,6 +19,13 @@ export function addFileCommands(program: Command, helpers: Helpers): void {
       print(await (await import("./files.ts")).listFiles(clientOf(command), setAside)),
     );
   files
+    .command("choose")
+    .description("names the member whose copy of a newly listed path becomes the replicated one")
+    .argument("<member>", "its id; the copies of the others are set aside")
+    .action(async (member: string, _options: object, command: Command) =>
+      print(await (await import("./files.ts")).chooseCopy(clientOf(command), member)),
+    );
+  files
     .command("publish")
     .description("makes files that this member has set aside the replicated versions")
     .argument("<set>", "from files list --set-aside")

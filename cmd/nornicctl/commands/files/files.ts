@@ -36,6 +36,12 @@ export async function listFiles(client: Client, isSetAside: boolean): Promise<Co
   };
 }
 
+export async function chooseCopy(client: Client, member: string): Promise<CommandResult> {
+  await client.json("/admin/files/choose", { method: "POST", body: { member } });
+  const text = `chose the copy of ${member}\nnext: nornicctl doctor\n`;
+  return { exit: EXIT.ok, json: { member }, text };
+}
+
 export async function publishFiles(
   client: Client,
   io: Io,

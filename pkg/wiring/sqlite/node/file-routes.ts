@@ -56,6 +56,20 @@ export function addFileRoutes(
     runsOn: service().status.state === "idle" ? replicator.leaderId() : null,
   }));
   add(
+    ["POST", "/choose", "admin"],
+    "Name the `member` whose copy of a new path is right",
+    (call) => {
+      const { member } = Object(call.request.body);
+      if (typeof member !== "string")
+        throw invalid("nothing was chosen: member must be a node's id");
+      const event = { event: "admin_command", action: "files choose", target: member } as const;
+      return context.service.audit.record(auditEntry(context, call.request, event), async () => {
+        await service().choose(member);
+        return { member };
+      });
+    },
+  );
+  add(
     ["POST", "/publish", "admin"],
     "Publish the `paths`, or all, of a set-aside `set`",
     (call) => {
