@@ -69,12 +69,15 @@ type ServingFlag = "health-path" | "start-timeout" | "hang-timeout";
 function servingOptions(
   values: Partial<Record<ServingFlag, string>>,
   isOnce: boolean,
-): Pick<RunOptions, "port" | "healthPath" | "startTimeoutMs" | "hangTimeoutMs"> {
+): Pick<
+  RunOptions,
+  "port" | "needsNoListener" | "healthPath" | "startTimeoutMs" | "hangTimeoutMs"
+> {
   const port = portOf(process.env.PORT);
   for (const flag of ["health-path", "start-timeout", "hang-timeout"] as const) {
     if (values[flag] === undefined) continue;
     if (isOnce) throw new Error(`--${flag}: --once does not watch its command`);
-    if (port === undefined && flag !== "hang-timeout" && values[flag] !== "off")
+    if (port === undefined && flag === "health-path")
       throw new Error(`--${flag}: set the variable PORT to the port on which the command listens`);
   }
   const healthPath = values["health-path"];
@@ -89,6 +92,7 @@ function servingOptions(
   };
   return {
     port,
+    needsNoListener: process.env.PORT === "0",
     healthPath,
     startTimeoutMs: limitOf("start-timeout"),
     hangTimeoutMs: limitOf("hang-timeout"),

@@ -20,6 +20,8 @@ export interface FileSettings {
   readonly replicationDir: string;
   /** The node's configuration, secrets and backup. */
   readonly ownPaths: readonly string[];
+  /** The mounts below listed paths that were read-only at the start. They are local. */
+  readonly mounted?: readonly string[];
   readonly hasPlainBackup?: boolean;
   readonly home?: string;
   /** Absolute directories that are local without a setting. */
@@ -83,7 +85,7 @@ export class PathRules {
       ...byDefault.map((one) => exceptHomes(one) + tree(one)),
     ];
     const own = [
-      ...settings.ownPaths.map(resolve).map(tree),
+      ...[...settings.ownPaths.map(resolve), ...(settings.mounted ?? [])].map(tree),
       ...database.map(
         (one) =>
           `${literal(one)}(?:-wal|-shm|-journal|${SEP}.*|\\.(?:original|guard|adopted|nornic|restoring)\\b.*)?$`,

@@ -202,8 +202,10 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   files_undecided: { ...ERROR, remedy: "name a member with nornicctl files choose MEMBER" },
   files_omitted: { ...ERROR, remedy: "give every member the same NORNICDB_FILES" },
   files_unwritable: {
-    severity: "degraded",
-    remedy: "free space there, or let the node's user write",
+    ...CRITICAL,
+    check: "application",
+    remedy:
+      "check that disk, free space there, or let the node's user write; name a path that need not survive in NORNICDB_LOCAL_FILES",
   },
   files_not_replicated: {
     severity: "degraded",

@@ -27,7 +27,7 @@ export interface Launcher {
    */
   prepare(term: number | undefined, signal: AbortSignal): Promise<void>;
   start(term: number | undefined): Instance;
-  /** Whether the application has ever listened on `PORT`, as far as this member has stored it. */
+  /** Whether the application has ever listened, as far as this member has stored it. */
   readonly hasListened: boolean;
   rememberServer(): void;
   /** What a planned move of the running instance would lose. Never rejects. */

@@ -12,7 +12,7 @@ export class ServiceLog {
   constructor(logger: Logger, options: SupervisorOptions) {
     this.#logger = logger;
     this.#options = options;
-    // Without a port, an instance serves from its start, which has been logged.
+    // Without a port, an instance usually serves from its start, which has been logged.
     this.#logged = options.port === undefined ? "serving" : "";
   }
 

@@ -4,35 +4,22 @@ import { setTimeout as pause } from "node:timers/promises";
 import { sh } from "../../../pkg/base/shell.ts";
 import { systemClock } from "../../../pkg/runtime/node/time.ts";
 import { EXIT } from "../../exit-codes.ts";
-import type { Client, Json } from "../client.ts";
+import type { Client } from "../client.ts";
 import { Failure, toFailure, usageError } from "../failure.ts";
 import type { Io } from "../io.ts";
 import type { CommandResult } from "../output.ts";
 import { list, object, show } from "../response-fields.ts";
+import { STABLE_MS, Trial, type TrialLimits, type Verdict, type View } from "./rollout-trial.ts";
 
 /** As `--start-timeout` of `run`, so that a long migration is not interrupted. */
 const TIMEOUT_MS = 600_000;
-const STABLE_MS = 10_000;
 /** For a member that has just restarted. */
 const READY_MS = 120_000;
-/** How long the members may still name the previous leader after a transfer. */
-const ELECTION_MS = 10_000;
 const POLL_MS = 200;
 
 export interface RolloutOptions {
   readonly timeout?: number;
   readonly stable?: number;
-}
-
-/** One response of `/cluster/status`, about one member. */
-interface View {
-  readonly leader: unknown;
-  /** The member needs no leadership to run the application. */
-  readonly runsEverywhere: boolean;
-  readonly isHealthy: boolean;
-  /** The member's `application`. */
-  readonly application: Json;
-  readonly files: Json;
 }
 
 /** Moves the application to the member, and back unless it serves there; exit 2 in that case. */
@@ -51,7 +38,16 @@ export async function rollout(
   const moves = !before.runsEverywhere && before.leader !== id;
   if (moves) await client.admin("transfer leadership", { target: id });
   const failures = Number(before.application.failures);
-  const failure = await awaitService(client, id, { timeout, stable, failures }, io);
+  const { kind, cause: failure } = await awaitService(
+    client,
+    id,
+    { timeout, stable, failures },
+    io,
+  );
+  if (kind === "interrupted") {
+    const message = `The release on ${id} was not tried to the end, and has not failed: ${failure}`;
+    throw new Failure(EXIT.tryAgain, "NO_LEADER", message, sh`nornicctl rollout ${id}`);
+  }
   // The start of an instance compares the files once more.
   const late = failure === undefined ? replacementOf(await viewOf(client, id)) : undefined;
   const cause = failure ?? late?.cause;
@@ -133,37 +129,17 @@ function obstacleOf(
   return isHealthy || leader === id ? undefined : `${id} is not healthy`;
 }
 
-/**
- * @param failures - those that the member had before
- * @returns why the application has not served on the member for `stable`
- */
 async function awaitService(
   client: Client,
   id: string,
-  { timeout, stable, failures }: Required<RolloutOptions> & { readonly failures: number },
+  limits: TrialLimits,
   io: Io,
-): Promise<string | undefined> {
-  const startMs = systemClock.monotonicMs();
-  let servingSinceMs: number | undefined;
-  let downSinceMs: number | undefined;
+): Promise<Verdict> {
+  const trial = new Trial(id, limits, systemClock.monotonicMs());
   for (;;) {
-    const view = await poll(client, id);
-    const nowMs = systemClock.monotonicMs();
-    const { state, cause, problem, waiting, failures: count } = view?.application ?? {};
-    const reason = show(cause ?? problem ?? "it has not started");
-    if (Number(count) > failures) return reason;
-    const isElsewhere = view?.leader !== undefined && view.leader !== id && !view.runsEverywhere;
-    if (isElsewhere && nowMs - startMs > ELECTION_MS) return `${show(view.leader)} has taken over`;
-    servingSinceMs = state === "serving" ? (servingSinceMs ?? nowMs) : undefined;
-    // An application may serve although it was refused a write.
-    if (nowMs - (servingSinceMs ?? Number.NaN) >= stable) return problem ? reason : undefined;
-    // Such an instance has ceased to serve, hangs, or does not use the replicated database.
-    const isDown = (state === "not_serving" && !waiting) || state === "blocked";
-    downSinceMs = isDown ? (downSinceMs ?? nowMs) : undefined;
-    if (nowMs - (downSinceMs ?? Number.NaN) >= STABLE_MS) return reason;
-    if (servingSinceMs === undefined && nowMs - startMs >= timeout)
-      return `it did not serve within ${timeout / 1_000} s (${reason})`;
-    io.progress(servingSinceMs === undefined ? `waiting for ${id}: ${reason}` : `watching ${id}`);
+    const verdict = trial.observe(await poll(client, id), systemClock.monotonicMs());
+    if (verdict.kind !== "pending") return verdict;
+    io.progress(verdict.cause);
     await pause(POLL_MS);
   }
 }
@@ -185,7 +161,7 @@ async function moveBack(
     const { application } = await viewOf(client, next);
     if (application.state === "unknown") return `the application has returned to ${next}`;
     const failures = Number(application.failures);
-    const cause = await awaitService(client, next, { timeout, stable: 0, failures }, io);
+    const { cause } = await awaitService(client, next, { timeout, stable: 0, failures }, io);
     return cause === undefined
       ? `the application serves on ${next} again`
       : `the application has returned to ${next}, but fails there too: ${cause}`;

@@ -13,7 +13,13 @@ export function mountIdOf(file: string): string | undefined {
   return mount && `${mount.id} ${mount.source}`;
 }
 
-function mountTable(): { readonly id: string; readonly point: string; readonly source: string }[] {
+/** The mount points whose topmost mount has the option `ro`. */
+export function readOnlyMounts(): string[] {
+  const topmost = new Map(mountTable().map(({ point, options }) => [point, options]));
+  return [...topmost].flatMap(([point, options]) => (/^ro\b/.test(options) ? point : []));
+}
+
+function mountTable(): Readonly<Record<"id" | "point" | "source" | "options", string>>[] {
   let text = "";
   try {
     text = readFileSync("/proc/self/mountinfo", "utf8");
@@ -25,7 +31,7 @@ function mountTable(): { readonly id: string; readonly point: string; readonly s
     .split("\n")
     .filter(Boolean)
     .map((line) => {
-      const [id = "", , device, root, point = ""] = line.split(" ");
-      return { id, point: point.replace(/\\\d{3}/g, decode), source: `${device} ${root}` };
+      const [id = "", , device, root, point = "", options = ""] = line.split(" ");
+      return { id, point: point.replace(/\\\d{3}/g, decode), source: `${device} ${root}`, options };
     });
 }

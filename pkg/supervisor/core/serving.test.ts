@@ -112,9 +112,11 @@ it("RN-9 a worker is restarted only on request, and a server unless that is off"
     observe({ ...HUNG, listener }, 1);
     return observe({ ...HUNG, listener });
   };
-  expect(afterService("none", { port: undefined })).toBeUndefined();
+  expect(afterService("none", { port: undefined, needsNoListener: true })).toBeUndefined();
   expect(afterService("own", { port: undefined })).toBe(60);
-  expect(afterService("none", { port: undefined, hangTimeoutMs: 7_000 })).toBe(7);
+  expect(
+    afterService("none", { port: undefined, needsNoListener: true, hangTimeoutMs: 7_000 }),
+  ).toBe(7);
   expect(afterService("own", { hangTimeoutMs: Infinity })).toBeUndefined();
 });
 
@@ -137,4 +139,13 @@ it("RN-5 exit code 0 is a failure only of a server that has not listened", () =>
   expect(member(true).exit(true, true)).toBe("succeeded");
   expect(member(false).exit(true)).toBe("succeeded");
   expect(member(true, { port: undefined }).exit(true)).toBe("succeeded");
+});
+
+it("RN-9 without PORT, an instance must listen once an earlier one has, unless PORT is 0", () => {
+  for (const needsNoListener of [false, true]) {
+    const { observe, exit } = member(false, { port: undefined, needsNoListener });
+    observe(SERVING, 1);
+    exit(false);
+    expect(observe(SILENT)).toBe(needsNoListener ? undefined : 600);
+  }
 });

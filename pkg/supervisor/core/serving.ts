@@ -21,6 +21,11 @@ export function notServing(seen: Observation, { port }: SupervisorOptions): NotS
     const cause = `the application does not accept connections on PORT (${port})${other}`;
     return { kind: "listener", cause };
   }
+  if (seen.mustListen && seen.listener !== "own")
+    return {
+      kind: "listener",
+      cause: "the application does not listen, as its earlier instances did",
+    };
   if (seen.blockedMs >= BLOCKED_MS) return { kind: "blocked", cause: blockedText(seen.blockedMs) };
   return seen.checkFailure === undefined ? undefined : { kind: "check", cause: seen.checkFailure };
 }
@@ -42,16 +47,17 @@ export function initialProgress(nowMs: number): Progress {
 
 /** RN-9: whether the application is known to be a server, and not a worker. */
 export function isServer({ state, options }: SupervisorStep, progress: Progress): boolean {
-  return options.port === undefined ? progress.hasListened : state.hasListened;
+  return options.needsNoListener ? progress.hasListened : state.hasListened;
 }
 
 /** @returns why the instance must be restarted, as the rest of a sentence about the command */
 export function recordObservation(
   step: SupervisorStep,
   progress: Progress,
-  seen: Observation,
+  observation: Observation,
 ): string | undefined {
   const { state, options, nowMs } = step;
+  const seen = { ...observation, mustListen: isServer(step, progress) };
   const { limits, rules } = options;
   // A stall of this process is not the instance's time.
   const elapsedMs = Math.min(nowMs - progress.seenAtMs, 2 * limits.observation.intervalMsMax);
@@ -120,7 +126,7 @@ function recordStall(
 
 export function recordListener(step: SupervisorStep, progress: Progress): void {
   progress.hasListened = true;
-  if (step.options.port !== undefined) rememberServer(step);
+  if (!step.options.needsNoListener) rememberServer(step);
 }
 
 export function rememberServer({ state, effects }: SupervisorStep): void {

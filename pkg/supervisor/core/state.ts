@@ -14,6 +14,8 @@ export interface Exit {
 export interface Observation {
   /** Who listens on `PORT`. Without `PORT`, it is `own` if the instance has listened on any port. */
   readonly listener: "own" | "other" | "none";
+  /** Set by the core: the application is a known server, so it serves only if it listens. */
+  readonly mustListen?: boolean;
   /** How long the event loop of its server has not responded. */
   readonly blockedMs: number;
   /** Why its health check fails. */
@@ -109,7 +111,7 @@ export interface SupervisorState {
   isStopping: boolean;
   /** No instance starts, because the leadership of `term` is about to move. */
   move: Move | undefined;
-  /** The application has listened on `PORT`, on some member and at some time. */
+  /** The application has listened, on some member and at some time. */
   hasListened: boolean;
   /** The starts that have timed out. Each doubles the next timeout. */
   startExpiries: number;
@@ -171,6 +173,8 @@ export interface SupervisorSettings {
   readonly startTimeoutMs?: number | undefined;
   /** The variable `PORT`. */
   readonly port?: number | undefined;
+  /** `PORT` is 0: what earlier instances did says nothing about this one. */
+  readonly needsNoListener?: boolean | undefined;
 }
 
 export interface SupervisorOptions extends SupervisorSettings {

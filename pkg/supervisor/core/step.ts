@@ -190,7 +190,7 @@ function onExit(step: SupervisorStep, exit: Exit): void {
   const { progress } = state.phase;
   if (exit.hasListened) recordListener(step, progress);
   if (!exit.isSuccess) countFailure(step, exit.text, progress.hasServed);
-  else if (isServer(step, progress) && !progress.hasListened)
+  else if (step.options.port !== undefined && isServer(step, progress) && !progress.hasListened)
     countFailure(step, `${exit.text} before it listened on PORT`, false);
   else {
     state.isStopping = true;

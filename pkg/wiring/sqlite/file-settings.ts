@@ -1,8 +1,10 @@
 import { fileURLToPath } from "node:url";
 import type { Config, LoadedConfig } from "../../config/index.ts";
-import type { FileSettings } from "../../files/listed-paths.ts";
+import { readOnlyMounts } from "../../files/disk/mounts.ts";
+import { type FileSettings, isInside } from "../../files/path-rules.ts";
 import { defaultLocalPaths } from "../../files/unlisted/policy.ts";
 import { ReplicationError } from "../../replication/errors.ts";
+import { canonicalPath } from "../../runtime/node/canonical-path.ts";
 import { fromStartDirectory, START_DIRECTORY } from "./start-directory.ts";
 
 /** @param config - with absolute directories */
@@ -21,6 +23,7 @@ export function fileSettings(
     directory: START_DIRECTORY,
     listed: values.files ?? [],
     local: values.local_files ?? [],
+    mounted: mountedBelow(values.files ?? []),
     ...defaultLocalPaths(),
     database,
     hasPlainBackup:
@@ -31,6 +34,14 @@ export function fileSettings(
       (one) => fromStartDirectory(one),
     ),
   };
+}
+
+/** Such a mount is configuration, and often a secret. No member could write the log's version there. */
+function mountedBelow(listed: readonly string[]): string[] {
+  const roots = listed.map((one) => canonicalPath(fromStartDirectory(one)));
+  const isBelow = (point: string): boolean =>
+    roots.some((root) => root !== point && isInside(point, root));
+  return roots.length > 0 ? readOnlyMounts().filter(isBelow) : [];
 }
 
 /** @param deployment - one that runs the application on every member */

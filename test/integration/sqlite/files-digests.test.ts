@@ -4,6 +4,7 @@ import Database from "better-sqlite3";
 import { expect, it, onTestFinished, vi } from "vitest";
 import { stampOf, statOf } from "../../../pkg/files/disk/read-disk.ts";
 import { problemsOf } from "../../../pkg/files/node/problems.ts";
+import { failureOf } from "../../../pkg/replication/health/verdict.ts";
 import { Disk, FileLog } from "../../support/sqlite/file-members.ts";
 
 const FILE = "data/file";
@@ -92,7 +93,7 @@ it.each([14, 15])(
     expect(textOf(follower)).toBe(".in a block.in a chunk.");
     expect(follower.corruptions).toContainEqual(expect.stringMatching(/replica .* is corrupt/));
     const [problem] = problemsOf(await follower.open().status(), {});
-    expect(problem.code).toBe("files_unwritable");
+    expect(failureOf("application", [problem])?.code).toBe("files_unwritable");
     expect(JSON.stringify(problem)).toMatch(/is corrupt.*snapshot/);
     expect(JSON.stringify(problem)).not.toMatch(/space/);
     await expect(follower.lead()).rejects.toThrow(/is corrupt/);

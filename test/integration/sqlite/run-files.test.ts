@@ -6,6 +6,7 @@ import Database from "better-sqlite3";
 import { expect, it } from "vitest";
 import { clusterEnvironments } from "../../harness/embedded-cluster.ts";
 import { NORNICCTL, ROOT } from "../../harness/nornicd.ts";
+import { requires } from "../../harness/prerequisites.ts";
 import { LEDGER, Machine, nextWriter, POLLS } from "../../harness/supervised.ts";
 import { until, untilSucceeds } from "../../harness/until.ts";
 import { checkUploads, UPLOADS } from "../../harness/uploads.ts";
@@ -230,6 +231,31 @@ it("a member that cannot write a file starts no instance, and says why", async (
   await run.prints("running");
   expect(textOf(machine, "volume/key")).toBe("k");
 });
+
+it(
+  "a read-only mount below a listed path is local, and deletes nothing from the log",
+  requires("namespaces"),
+  async () => {
+    const settings = { NORNICDB_FILES: "data", NORNICDB_SQLITE_FILE: undefined };
+    const files = {
+      "data/settings": "first",
+      "data/config/old": "x",
+      "map/secret": "s",
+      next: "second",
+    };
+    const machine = new Machine(settings, files);
+    const read = ["cat", "data/settings"];
+    expect(await machine.run(read).exited).toBe(0);
+    const mounts = "mount --bind -o ro next data/settings && mount --bind -o ro map data/config";
+    Object.assign(machine, {
+      wrapper: ["unshare", "-m", "sh", "-c", `${mounts} && exec "$@"`, "sh"],
+    });
+    await machine.run(["sh", "-c", "cat data/settings; echo; exec sleep 600"]).prints("second");
+    expect(machine.current.err).toContain("data/config is a read-only mount");
+    const { text } = await nornicctl(machine, "files", "list");
+    expect(text.match(/^data\S+/gm).sort()).toEqual(["data/config/old", "data/settings"]);
+  },
+);
 
 it("refuses the setting where several members would write the files", async () => {
   const machine = new Machine({ NORNICDB_FILES: "data" });

@@ -88,6 +88,8 @@ export class ApplicationFiles {
     const usage = () => applicationFilesOf(replicator)?.service?.status;
     const unlisted = reportUnlistedFiles({ node, settings, logger, canList, usage });
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
+    for (const point of settings.mounted ?? [])
+      logger.log("info", "file_mounted", `[files] ${point} is a read-only mount, and so is local`);
     const { FileService } = await import("../../../files/node/service.ts");
     const { sender } = node.connectionDeps;
     const socketFile = isFilesAsync ? undefined : outputSocket(config);

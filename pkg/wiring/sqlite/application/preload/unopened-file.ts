@@ -16,6 +16,7 @@ import { RECORD_VARIABLE, recordFact } from "../../instance-record.ts";
 import { fromStartDirectory } from "../../start-directory.ts";
 
 const WAIT_MS = 30_000;
+const PROBE_MS = 250;
 const LISTED_FILES_MAX = 5;
 
 const otherFiles = new Set<string>();
@@ -47,11 +48,20 @@ export function warnUnlessOpened(): void {
 
 function recordListeners(): void {
   const port = Number(process.env.PORT);
+  const anyPort = new WeakSet<Server>();
+  subscribe("tracing:net.server.listen:asyncStart", (message) => {
+    const { server, options } = Object(message);
+    if (!Number(options?.port)) anyPort.add(server);
+  });
   subscribe("tracing:net.server.listen:asyncEnd", (message) => {
-    const address = (message as { readonly server: Server }).server.address();
+    const { server } = message as { readonly server: Server };
+    const address = server.address();
     if (typeof address === "string") return;
-    recordFact("listened");
     if (address?.port === port) recordFact("port");
+    // A worker that only looks for a free port must not become known as a server.
+    if (anyPort.has(server))
+      afterIfRunning(PROBE_MS, () => server.listening && recordFact("listened"));
+    else recordFact("listened");
   });
 }
 
