@@ -29,13 +29,7 @@ export function addFileRoutes(
       problems: [404, 409, 504],
       handle: async (call) => sendJson(call.reply, 200, { ...(await run(call)) }),
     });
-  const service = (): FileService => {
-    const found = applicationFilesOf(replicator)?.service;
-    if (found !== undefined) return found;
-    throw new ReplicationError("NOT_FOUND", "this node replicates no files", {
-      hint: "list them in NORNICDB_FILES, and start the application with nornic-replication run",
-    });
-  };
+  const service = (): FileService => serviceOf(replicator);
   add(["GET", "", "read"], "The number, size and lag of the replicated files", () =>
     service().refresh(),
   );
@@ -83,4 +77,12 @@ export function addFileRoutes(
       }));
     },
   );
+}
+
+function serviceOf(replicator: AnyReplicator): FileService {
+  const found = applicationFilesOf(replicator)?.service;
+  if (found !== undefined) return found;
+  throw new ReplicationError("NOT_FOUND", "this node replicates no files", {
+    hint: "list them in NORNICDB_FILES, and start the application with nornic-replication run",
+  });
 }
