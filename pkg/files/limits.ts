@@ -29,10 +29,12 @@ export const FILE_LIMITS = {
   /** A staged file that no cut has used for this long is forgotten. */
   stagedMs: 60_000,
   tickMs: 250,
-  /** How often cuts look for mappings while no listed file but SQLite's is open for reading and writing. */
+  /** How often cuts look for mappings and their descriptors without a sign of a new one. */
   mappingsMs: 250,
   /** The interval of the scan that finds changes without an event, and repeats failed paths. */
   rescanMs: 30_000,
+  /** What one scan compares with the log, of files whose stamp is unchanged: at most 32 MiB. */
+  comparedChunksMax: 128,
   retryMs: 200,
   /** The pause between two verifications that a member requests for its corrupt replica. */
   repairIntervalMs: 5_000,

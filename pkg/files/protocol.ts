@@ -75,7 +75,15 @@ export interface Transfer {
   readonly totalBytes: number;
 }
 
-export interface MemberStatus {
+export interface Progress {
+  transfer: Transfer | null;
+  /** The longest time for which a cut has suspended the application, since the node started. */
+  longestSuspensionMs: number;
+  /** How often a scan has found content that the cuts had missed, since the node started. */
+  missedChanges: number;
+}
+
+export interface MemberStatus extends Readonly<Progress> {
   /** Of the log. */
   readonly count: number;
   readonly bytes: number;
@@ -83,9 +91,6 @@ export interface MemberStatus {
   readonly pending: number;
   readonly lagMs: number;
   readonly oldest: string | null;
-  readonly transfer: Transfer | null;
-  /** The longest time for which a cut has suspended the application, since the node started. */
-  readonly longestSuspensionMs: number;
   /** The first few of each kind. */
   readonly faults: readonly Fault[];
   readonly faultCounts: Readonly<Partial<Record<Fault["kind"], number>>>;

@@ -104,6 +104,7 @@ export const HARMLESS: Readonly<Record<string, string>> = {
   application_resumed: SUPERVISED,
   application_takeover: SUPERVISED,
   "problem application_unstable": SUPERVISED,
+  file_change_missed: "The next cut replicates the file, so nothing remains to be done.",
   file_corrupt: "The file is written again from the replica, before an instance can read it.",
   "problem files_slow_database": "Cuts take longer, and every response still waits for its own.",
   "problem files_interrupted": "Nothing that followed the change was acknowledged.",

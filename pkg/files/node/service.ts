@@ -402,5 +402,5 @@ export class FileService {
 
 const NO_STATUS: MemberStatus = {
   ...{ count: 0, bytes: 0, pending: 0, lagMs: 0, oldest: null, transfer: null },
-  ...{ faults: [], faultCounts: {}, setAside: [], longestSuspensionMs: 0 },
+  ...{ faults: [], faultCounts: {}, setAside: [], longestSuspensionMs: 0, missedChanges: 0 },
 };

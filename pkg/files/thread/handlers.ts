@@ -58,6 +58,7 @@ export function fileHandlers(host: FilesHost) {
       listener?.close();
       output?.end();
       member.close(hasInstance);
+      writers.close();
     },
     list: () => member.list(),
     listSetAside: () => member.listSetAside(),

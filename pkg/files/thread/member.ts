@@ -104,7 +104,7 @@ export class FileMember {
       powerLoss: new PowerLoss(record, aliveMs),
       setAside: new SetAside(setAsideFilesDirectory(setup)),
       paths: new PathStates(),
-      progress: { transfer: null, longestSuspensionMs: 0 },
+      progress: { transfer: null, longestSuspensionMs: 0, missedChanges: 0 },
     };
     this.#replicaFile = setup.replica;
     this.#view = new ReplicaAccess(setup.replica, host);

@@ -3,6 +3,7 @@ import { once } from "node:events";
 import fs from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import { describe, expect, it, onTestFinished } from "vitest";
+import { FileImage } from "../../../pkg/files/disk/file-image.ts";
 import { FILE_LIMITS } from "../../../pkg/files/limits.ts";
 import { problemsOf } from "../../../pkg/files/node/problems.ts";
 import { encodeLine } from "../../../pkg/files/output/protocol.ts";
@@ -159,6 +160,38 @@ describe("a cut", () => {
     leader.write("elsewhere", "new");
     await leader.drain();
     expect((await follower.follow()).tree()).toEqual({ "data/a": "new" });
+    expect(leader.missed.splice(0)).toEqual([expect.stringMatching(/data\/a had changed/)]);
+  });
+
+  it("FS-4 scans compare every chunk in turn, also of a file whose stamp is unchanged", async () => {
+    limit({ racyMs: -1_000, comparedChunksMax: 3 });
+    const bytes = randomBytes(MIB);
+    const { leader, follower } = await pair({ "data/a": bytes, "data/b": bytes });
+    await leader.drain();
+    // No call of `fs` leaves the times alone, as a write to a dirty mapped page does.
+    const { read } = FileImage.prototype;
+    const { ino } = fs.statSync(leader.at("data/a"));
+    const changed = Buffer.alloc(MIB / 4, 1);
+    const members = {
+      read(number, size) {
+        return this.stats.ino === ino && number === 3 ? changed : read.call(this, number, size);
+      },
+    };
+    onTestFinished(override(FileImage.prototype, members));
+    const counts: number[] = [];
+    for (let scans = 0; scans < 6; scans += 1) {
+      await leader.drain();
+      counts.push((await leader.member.status()).missedChanges);
+    }
+    expect([counts[0], counts[2], counts[5]]).toEqual([0, 1, 1]);
+    expect(leader.missed.splice(0)).toEqual([expect.stringMatching(/data\/a had changed/)]);
+    await follower.follow();
+    expect(
+      fs
+        .readFileSync(follower.at("data/a"))
+        .subarray(-MIB / 4)
+        .equals(changed),
+    ).toBe(true);
   });
 
   it("has the longest names and paths, and files with the names of side files", LINUX, async () => {
@@ -508,6 +541,22 @@ describe("a start after an unclean end", () => {
       expect((await leader.lead()).tree("uploads")).toEqual({ "uploads/a": "a", "uploads/b": "b" });
     },
   );
+
+  it("FS-11 continues an interrupted first publication from the disk", async () => {
+    limit({ seededFilesMax: 1 });
+    const log = new FileLog();
+    const leader = new Disk(log, LOGGED);
+    let entries = 0;
+    log.beforeSend = () => {
+      entries += 1;
+      if (entries === 2) leader.kill();
+      if (entries === 2) throw new Error("the node has ended");
+    };
+    await expect(leader.lead()).rejects.toThrow();
+    expect((await leader.logged()).length).toBeLessThan(Object.keys(LOGGED).length);
+    expect([(await leader.lead()).tree(), leader.setAside()]).toEqual([LOGGED, []]);
+    expect((await new Disk(log).follow()).tree()).toEqual(LOGGED);
+  });
 
   it("FS-11 restores a directory that was emptied", async () => {
     const { leader } = await pair({ "uploads/a": "a" }, { listed: ["uploads"] });

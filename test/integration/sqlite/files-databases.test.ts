@@ -188,6 +188,7 @@ describe("a database in WAL mode", () => {
     limit({ racyMs: -1_000 });
     await leader.drain();
     expect(await query(follower, "SELECT max(n) FROM a")).toEqual(["later"]);
+    expect(leader.missed.splice(0)).toHaveLength(1);
   });
 
   it.for(Array.from({ length: runsOf(80) }, (_, seed) => seed))(
@@ -342,6 +343,7 @@ describe("beside a process that writes without a pause", requires("linux"), () =
     const log = new FileLog();
     const leader = new Disk(log, { "data/a": "" }, settings);
     leader.writers = new Writers(`${MARK}=${leader.directory}`);
+    onTestFinished(() => leader.writers.close());
     return { leader: await leader.lead(), follower: await new Disk(log, {}, settings).follow() };
   }
 
@@ -413,7 +415,6 @@ for n in itertools.count(1):
     const child = spawn("python3", ["-c", script], { cwd: leader.directory, env });
     onTestFinished(() => void child.kill("SIGKILL"));
     await once(child.stdout, "data");
-    await sleep(FILE_LIMITS.mappingsMs);
     const counterOf = (disk: Disk, name: string) =>
       new Float64Array(new Uint8Array(fs.readFileSync(disk.at(`data/${name}`))).buffer)[0];
     for (let round = 0; round < 10; round += 1) {
@@ -424,6 +425,46 @@ for n in itertools.count(1):
       expect([first >= before, [0, 1].includes(first - second)]).toEqual([true, true]);
     }
   });
+
+  it(
+    "FS-4 a cut has a write through a mapping that is new, or gone",
+    requires("python"),
+    async () => {
+      limit({ mappingsMs: 3_600_000, racyMs: -1_000 });
+      const { leader, follower } = await leading();
+      for (const name of ["first", "second", "third"]) leader.write(`data/${name}`, "0");
+      await leader.commit();
+      const script = `import mmap, sys
+def write(name, text):
+  file = open("data/" + name, "r+b")
+  mapping = mmap.mmap(file.fileno(), 0)
+  mapping[:] = text
+  return file, mapping
+for line in sys.stdin:
+  exec(line)
+  print("done", flush=True)`;
+      const env = { ...process.env, [MARK]: leader.directory };
+      const child = spawn("python3", ["-c", script], { cwd: leader.directory, env });
+      onTestFinished(() => void child.kill("SIGKILL"));
+      for (const line of [
+        'first = write("first", b"1")',
+        'second = write("second", b"2")',
+        "first[1].close(); second[1].close(); second[0].close()",
+        "pass",
+        'mapping = mmap.mmap(first[0].fileno(), 0); mapping[:] = b"3"; mapping.close()',
+        "first[0].close()",
+        'third = write("third", b"4")',
+      ]) {
+        // A file's time has the resolution of the kernel's tick.
+        await sleep(20);
+        child.stdin.write(`${line}\n`);
+        await once(child.stdout, "data");
+        await leader.commit();
+        await follower.drain();
+        expect(follower.tree(), line).toEqual(leader.tree());
+      }
+    },
+  );
 
   it("a file that an outside process keeps changing is logged, and reported", async () => {
     const { leader } = await leading();

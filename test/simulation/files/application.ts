@@ -75,6 +75,7 @@ export class Application {
   readonly #machine: Machine;
   readonly #calls: SystemCalls;
   readonly #random: SeededRandom;
+  readonly #hasMapping: boolean;
   readonly #open = new Map<string, number>();
   /** By the times of a file, which each write replaces. */
   readonly #checksums = new WeakMap<object, string>();
@@ -82,7 +83,14 @@ export class Application {
   #rows: string | undefined;
 
   /** @param rows - those of the database that it finds */
-  constructor(machine: Machine, calls: SystemCalls, random: SeededRandom, rows: string) {
+  constructor(
+    machine: Machine,
+    calls: SystemCalls,
+    random: SeededRandom,
+    rows: string,
+    hasMapping: boolean,
+  ) {
+    this.#hasMapping = hasMapping;
     this.#machine = machine;
     this.#calls = calls;
     this.#random = random;
@@ -98,7 +106,7 @@ export class Application {
   }
 
   /** The calls with which it starts. Anything else can happen at each `yield`. */
-  *start(hasMapping: boolean): Iterable<void> {
+  *start(): Iterable<void> {
     for (const name of ["d", "volume"])
       yield void fs.mkdirSync(this.#at(name), { recursive: true });
     for (const name of ["volume/kept", STORE, MAPPED])
@@ -106,8 +114,6 @@ export class Application {
         yield fs.writeFileSync(this.#at(name), this.#bytes(name === STORE ? STORE_BYTES : 100));
     this.#open.set(STORE, this.#openFile(STORE, "r+"));
     yield void this.#open.set(LOG, this.#openFile(LOG, "a"));
-    if (hasMapping) this.#open.set(MAPPED, this.#openFile(MAPPED, "r+"));
-    if (hasMapping) this.#machine.mapped.add(this.#open.get(MAPPED) as number);
     yield this.#sql(() => {
       this.#database = new Database(this.#at(DATABASE));
       this.#database.exec(`PRAGMA journal_mode = WAL; PRAGMA wal_autocheckpoint = 8;
@@ -241,10 +247,13 @@ export class Application {
     if (!fs.existsSync(this.#at("old"))) yield* this.#rename("new", "old");
   }
 
+  /** The first request maps the file. Only its write sets the time, and none gives an event. */
   *#writeToMemory(): Iterable<void> {
-    const descriptor = this.#open.get(MAPPED);
-    if (descriptor !== undefined) raw.writeSync(descriptor, this.#bytes(8), 0, 8, 0);
-    yield;
+    if (!this.#hasMapping) return;
+    const descriptor = this.#open.getOrInsertComputed(MAPPED, () => this.#openFile(MAPPED, "r+"));
+    if (!this.#machine.mapped.has(descriptor)) this.#calls.touched(this.#machine, this.#at(MAPPED));
+    this.#machine.mapped.add(descriptor);
+    yield void raw.writeSync(descriptor, this.#bytes(8), 0, 8, 0);
   }
 
   *#rename(from: string, to: string): Iterable<void> {

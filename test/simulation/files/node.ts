@@ -14,8 +14,6 @@ import type { World } from "./world.ts";
 
 const RETRY_MS = 300;
 const PROCESSES = 2;
-/** Node.js needs this long to start. A mapping is found only in a cut that follows this pause. */
-const LAUNCH_MS = 260;
 const SUSPENSIONS_MAX = 30;
 const RECORD_FILES = ["record.db", "record.db-wal"];
 
@@ -66,6 +64,7 @@ export class Node {
     };
     const writers = {
       pids: () => (this.instance ? [APPLICATION_PID] : []),
+      mappingsSignature: () => `${machine.mapped.size}`,
       suspend: () => {
         world.count("suspension");
         this.suspensions += 1;
@@ -176,7 +175,7 @@ export class Node {
     if (!isDone) return;
     instance.tasks[at] = undefined;
     if (instance.isServing) this.#world.time.soon(() => this.#respond(instance, number));
-    else this.#world.time.after(LAUNCH_MS, () => Object.assign(instance, { isServing: true }));
+    else instance.isServing = true;
   }
 
   writeStore(): void {
@@ -233,8 +232,14 @@ export class Node {
     if (!hasLostDirectory) world.oracle.checkStart(state);
     if (!hasLostDirectory) world.oracle.record(state);
     const rows = state.split("rows=")[1];
-    const application = new Application(this.machine, world.calls, world.random, rows);
-    const tasks = [application.start(world.hasMapping)[Symbol.iterator]()];
+    const application = new Application(
+      this.machine,
+      world.calls,
+      world.random,
+      rows,
+      world.hasMapping,
+    );
+    const tasks = [application.start()[Symbol.iterator]()];
     const ended = Promise.withResolvers<void>();
     this.instance = { application, tasks, ended, isServing: false, hasLostDirectory };
     await ended.promise;
@@ -299,9 +304,10 @@ export class Node {
       whenReadable: async () => {},
       confirmLeadership: async () => undefined,
       report: () => {},
-      log: (level: string, _event: string, message: string): void => {
+      log: (level: string, event: string, message: string): void => {
         if (!isAlive()) return;
         world.note(this, message);
+        if (event === "file_change_missed") world.oracle.violations.add(`missed: ${message}`);
         if (level === "error" && !this.replica.isCorrupt && !this.machine.isFull)
           world.oracle.violations.add(`error: ${message}`);
       },

@@ -1,4 +1,5 @@
 import { FILE_RULES, type FileRules } from "../../../pkg/files/core/rules.ts";
+import { Mappings } from "../../../pkg/files/thread/leader/mappings.ts";
 import { PathReader } from "../../../pkg/files/thread/leader/path-reader.ts";
 import { Changes } from "../../../pkg/files/thread/shared/changes.ts";
 import { LoggedFiles } from "../../../pkg/sqlite/file/file-tables.ts";
@@ -65,7 +66,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       }),
     violation: LOSS,
     faults: /too little space|is replaced/,
-    seed: 2,
+    seed: 3,
   },
   {
     name: "a start that does not check the patched files",
@@ -83,28 +84,28 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
       }),
     violation: LOSS,
     faults: /unmounted during a start/,
-    seed: 7,
+    seed: 19,
   },
   {
     name: "readings that need no quiet round",
     plant: withRules({ isOneMoment: () => true }),
     violation: LOSS,
     faults: FAILOVERS,
-    seed: 1,
+    seed: 4,
   },
   {
     name: "any one path that counts as followed",
     plant: withRules({ isOneMoment: ({ size }) => size <= 1 }),
     violation: LOSS,
     faults: FAILOVERS,
-    seed: 3,
+    seed: 25,
   },
   {
     name: "a file that stays excused after the outside process has ended",
     plant: withRules({ isExcused: (isExternallyModified) => isExternallyModified }),
     violation: /^(unprotected without a cause|no state of the disk)/,
     faults: /outside/,
-    seed: 3,
+    seed: 6,
   },
   {
     name: "a cut that waits for an outside process",
@@ -141,14 +142,21 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: withRules({ continuesOnDisk: (view) => view.hasLastCut && view.isSameBoot }),
     violation: LOSS,
     faults: /unmounted/,
-    seed: 12,
+    seed: 23,
   },
   {
     name: "a start that publishes single files after a crash",
     plant: withRules({ mayPublishAtStart: ({ phase, disk }) => phase === "starting" && !!disk }),
     violation: LOSS,
     faults: /leader crashes/,
-    seed: 4,
+    seed: 6,
+  },
+  {
+    name: "a mapping that only the periodic scan finds",
+    plant: () => override(Mappings.prototype, { refresh: () => [] }),
+    violation: /^(no state of the disk|acknowledged change missing|missed)/,
+    faults: FAILOVERS,
+    seed: 14,
   },
   {
     name: "lost events without a scan",

@@ -82,6 +82,11 @@ export class SystemCalls {
     machine.notify(inode, "change");
   }
 
+  /** The file gets a new time without an event. */
+  touched(machine: Machine, file: string): void {
+    machine.touch(raw.lstatSync(file).ino, this.#wallMs(), "now");
+  }
+
   /** The name was created, removed, or given to another file. */
   linked(machine: Machine, file: string, isNew = false): void {
     const inode = inodeOf(file);

@@ -102,7 +102,8 @@ export class World {
     ])
       this.#cleanUp.defer(restore);
     this.calls = this.#cleanUp.use(new SystemCalls(machines, () => this.wallMs()));
-    const watchesMax = random.pick([2, 99, 99, 99]);
+    // Without watches each cut scans, which doubles the time of a run.
+    const watchesMax = random.chance(1, 8) ? 2 : 99;
     for (const node of this.nodes) this.#install(node, watchesMax);
   }
 

@@ -48,6 +48,8 @@ export class Disk {
   log: FileLog;
   readonly settings;
   readonly directory = fs.realpathSync(scratchDirectory());
+  /** A test of an upgrade sets the class of another release. */
+  Member = FileMember;
   member: FileMember | undefined;
   /** Why its instances were ended. */
   readonly failures: string[] = [];
@@ -56,16 +58,22 @@ export class Disk {
   /** The test's thread is the application, so a suspension only counts. Other tests spawn `writers`. */
   writers = {
     pids: () => (this.isLeader ? [process.pid] : []),
+    mappingsSignature: () => "",
     suspend: () => void this.suspensions++,
   };
   suspensions = 0;
+  /** The changes that only a scan has found. A test that causes one must remove it from here. */
+  readonly missed: string[] = [];
   isLeader = false;
 
   constructor(log: FileLog, files: Readonly<Record<string, string>> = {}, settings = {}) {
     this.log = log;
     this.settings = settings;
     for (const [name, text] of Object.entries(files)) this.write(name, text);
-    onTestFinished(() => this.stop());
+    onTestFinished(() => {
+      this.stop();
+      expect(this.missed).toEqual([]);
+    });
   }
 
   at(name: string): string {
@@ -98,10 +106,11 @@ export class Disk {
       report() {},
       log: (level, event, message) => {
         if (event === "file_corrupt") this.corruptions.push(message);
+        if (event === "file_change_missed") this.missed.push(message);
         if (level === "error") throw new Error(message);
       },
     };
-    this.member ??= new FileMember(setup, host, this.writers);
+    this.member ??= new this.Member(setup, host, this.writers);
     return this.member;
   }
 

@@ -46,11 +46,11 @@ export class OpenFiles {
     return this.#describe(file);
   }
 
-  /** Whether one of these files is open for reading and writing, as a writable mapping requires. */
-  mayMap(isChosen: (file: string) => boolean): boolean {
+  /** Those of the files that are open for reading and writing. */
+  mappable(isChosen: (file: string) => boolean): string[] {
     this.#scan();
-    const files = this.#links.keys().filter(isChosen);
-    return files.some((file) => this.#descriptorsOf(file).some(({ flags }) => flags & O_RDWR));
+    const files = [...this.#links.keys().filter(isChosen)];
+    return files.filter((file) => this.#descriptorsOf(file).some(({ flags }) => flags & O_RDWR));
   }
 
   #scan(): void {

@@ -7,10 +7,9 @@ import { ReplicationError } from "../../../replication/errors.ts";
 import { type Cancel, delay } from "../../../runtime/index.ts";
 import { nextTurn, systemClock, systemTimers } from "../../../runtime/node/time.ts";
 import { CorruptFiles } from "../../../sqlite/file/file-tables.ts";
-import { isRegular, nameOf } from "../../../sqlite/format/files.ts";
+import { nameOf } from "../../../sqlite/format/files.ts";
 import { type Cut, unitOf } from "../../core/cut.ts";
-import { FileImage } from "../../disk/file-image.ts";
-import { NO_STAMP, stampOf, statOf } from "../../disk/read-disk.ts";
+import { NO_STAMP } from "../../disk/read-disk.ts";
 import { belongsToDatabase } from "../../disk/side-files.ts";
 import { FILE_LIMITS } from "../../limits.ts";
 import type { Following } from "../follower/following.ts";
@@ -23,6 +22,7 @@ import { sharedFault } from "../shared/root.ts";
 import { Cutter, type TakenCut } from "./cutter.ts";
 import type { PathReading } from "./path-reader.ts";
 import { Publisher, type Sending, Unloggable, unloggablePath } from "./publisher.ts";
+import { Scanner } from "./scanner.ts";
 import { Stager } from "./stager.ts";
 
 /**
@@ -53,6 +53,7 @@ export class Publishing {
   readonly #deps: PublishingDeps;
   readonly #stay: Stay;
   readonly #cutter: Cutter;
+  readonly #scanner: Scanner;
   #waiters: Waiter[] = [];
   #served: Waiter[] = [];
   #running: Promise<void> | undefined;
@@ -81,6 +82,8 @@ export class Publishing {
     this.#sending = sending;
     this.stager = new Stager(deps, sending, this.#pause);
     this.#cutter = new Cutter(deps, sending, this.stager);
+    const barrier = (): Promise<void> => this.barrier("response");
+    this.#scanner = new Scanner({ ...deps, pause: this.#pause, barrier });
     stay.signal.addEventListener("abort", () =>
       this.#end(notLogged("this member no longer leads")),
     );
@@ -132,13 +135,11 @@ export class Publishing {
 
   /** Finds the changes that gave no event, beside the cuts. */
   async scan(): Promise<void> {
-    const { changes, directories, replica } = this.#deps;
+    const { replica } = this.#deps;
     await this.#scanning;
     try {
       await replica.open();
-      this.#cutter.reader.mappings.refresh();
-      for (const { absolute } of directories.active)
-        await changes.scan(absolute, this.#pause, (at) => this.#verify(at));
+      await this.#scanner.scan();
       this.#cutter.mayHaveGarbage ||= replica.files.hasUnusedChunks();
     } finally {
       this.#scanning = undefined;
@@ -165,36 +166,6 @@ export class Publishing {
     while (this.#cutter.isSuspending) await delay(systemTimers, 1);
     this.#stay.signal.throwIfAborted();
   };
-
-  /** A file whose stamp is in doubt is read here, where it delays no cut. */
-  async #verify(at: Place): Promise<void> {
-    const { changes, paths, record, replica } = this.#deps;
-    const recorded = record.versionAt(at);
-    const { content } = recorded ?? {};
-    const { cursor } = paths.get(at.file);
-    if (paths.pendingSinceMs(at.file) !== undefined && !cursor?.appender) return;
-    const readMs = systemClock.wallMs();
-    // The comparison of a busy database would fail, and make the next cut read it whole.
-    const isBusy = (): boolean =>
-      readMs - stampOf(at.file, statOf(at.file)).changedMs < FILE_LIMITS.racyMs;
-    const isFollowed = cursor?.wal !== undefined;
-    if (!isRegular(content) || (isFollowed && isBusy())) return changes.report(at.file);
-    const stamp = await FileImage.use(at.file, async (image) => {
-      const before = stampOf(at.file, image.stats);
-      const hasSize = image.size === content.size;
-      if ((hasSize || !isFollowed) && (await image.beginsWith(content, this.#pause)))
-        return hasSize && hasAttributes(image, content) ? before : undefined;
-      if (!isFollowed || !isBusy()) paths.set(at.file, "cursor", undefined);
-      return undefined;
-    }).catch(() => undefined);
-    const isSame = stamp && stamp.text === stampOf(at.file, statOf(at.file)).text;
-    const isLogged = replica.files.get(at)?.index === recorded?.index;
-    if (!recorded || !isSame || !isLogged) changes.report(at.file);
-    else if (!paths.get(at.file).isMapped) {
-      const written = writtenAs(recorded, stamp, { needsRecheck: isRacy(stamp, readMs) });
-      record.atOnce(() => record.set(at, written));
-    }
-  }
 
   #wake(): void {
     this.#running ??= this.#run();
@@ -240,12 +211,13 @@ export class Publishing {
     if (sweeps) this.#cutter.mayHaveGarbage = false;
     const waitedMs = (file: string): number =>
       systemClock.monotonicMs() - (paths.pendingSinceMs(file) ?? systemClock.monotonicMs());
-    this.#cutter.reader.mappings.refresh();
+    const { mappings } = this.#cutter.reader;
     const taken = await this.#cutter.take({
       pending: [...paths.pending(), ...paths.having("isVolatile"), ...paths.having("isMapped")],
       placeAt: (file) => directories.placeAt(file),
       async changes({ readings, phase }, pause) {
         await changes.watcher.passBarrier();
+        for (const file of mappings.refresh({ isNewCut: phase === "new" })) changes.report(file);
         return changes.take(pause, readings, phase === "suspended");
       },
       accepts: (cut) => this.#accepts(cut, purposes, waitedMs),
@@ -357,9 +329,6 @@ export class Publishing {
     for (const { done } of [...this.#served, ...this.#waiters.splice(0)]) done.reject(error);
   }
 }
-
-const hasAttributes = ({ stats }: FileImage, content: { mode: number; mtimeMs: number }): boolean =>
-  (stats.mode & 0o777) === content.mode && Math.round(stats.mtimeMs) === content.mtimeMs;
 
 export function notLogged(cause: string): ReplicationError {
   const message = `nothing was written, because a changed file must be replicated first, and could not be: ${cause}`;

@@ -28,6 +28,12 @@ type Readings = ReadonlyMap<
   { readonly stamp: Stamp; readonly content: FileContent | undefined }
 >;
 
+interface Visitor {
+  onDiffers(at: Place): void | Promise<void>;
+  /** Its stamp is that of the log's version. */
+  onCurrent?(at: Place): Promise<void>;
+}
+
 export class Changes {
   readonly watcher: Watcher;
   /** Only while the application has the disk is the loss of a directory an error. */
@@ -125,7 +131,8 @@ export class Changes {
       if (tops.size + polled.length === 0) return changed;
       const scanned = new Set([...tops, ...polled]);
       const onDiffers = ({ file }: Place): void => void (readings?.has(file) || add(file));
-      for (const top of scanned) if (!isBelow(top, scanned)) await this.scan(top, pause, onDiffers);
+      for (const top of scanned)
+        if (!isBelow(top, scanned)) await this.scan(top, pause, { onDiffers });
       for (const file of readings?.keys() ?? []) {
         const isUnsure = isBelow(file, tops);
         if (isUnsure && !wasSuspended) add(file);
@@ -139,12 +146,8 @@ export class Changes {
     }
   }
 
-  /** Watches the directories in and below a path, and calls `onDiffers` for each path that may differ. */
-  async scan(
-    file: string,
-    pause: Pause,
-    onDiffers: (at: Place) => void | Promise<void>,
-  ): Promise<void> {
+  /** Watches the directories in and below a path, and visits each path there. */
+  async scan(file: string, pause: Pause, { onDiffers, onCurrent }: Visitor): Promise<void> {
     const { replica, record, directories } = this.#deps;
     const top = directories.placeAt(file);
     if (top === undefined) return;
@@ -163,6 +166,7 @@ export class Changes {
         return this.#isCurrent(at, isApplied(at.file, stats) ? undefined : stats);
       });
       if (!isCurrent) await onDiffers(at);
+      else if (onCurrent) await onCurrent(at);
     };
     for (let one = stack.pop(); one !== undefined; one = stack.pop()) {
       unseen.delete(one);

@@ -1,5 +1,5 @@
 import type { SetAside } from "../../disk/set-aside.ts";
-import type { FilesHost, Transfer } from "../../protocol.ts";
+import type { FilesHost, Progress } from "../../protocol.ts";
 import type { Directories } from "./directories.ts";
 import type { PathStates } from "./path-states.ts";
 import type { PowerLoss } from "./power-loss.ts";
@@ -9,6 +9,8 @@ import type { ReplicaAccess } from "./replica-access.ts";
 /** The processes that may write the listed files. */
 export interface WriterProcesses {
   pids(): number[];
+  /** Differs from the last one if a process may have mapped a file since. It takes microseconds. */
+  mappingsSignature(): string;
   /**
    * Stops those that run, and waits for their threads.
    * @param stopped - receives what was signalled, and must get SIGCONT
@@ -27,7 +29,7 @@ export interface MemberDeps {
   readonly setAside: SetAside;
   readonly writers: WriterProcesses;
   readonly paths: PathStates;
-  readonly progress: { transfer: Transfer | null; longestSuspensionMs: number };
+  readonly progress: Progress;
   /** The node's own, on the volume of the log. */
   readonly directory: string;
   /** The free disk space below which the node refuses writes. */
