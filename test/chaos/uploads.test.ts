@@ -13,3 +13,11 @@ it("HO-4 no response waits more than 1 s for an upload of 1 GiB", () =>
     { stream: 1_024, rename: 1_024, copyFile: 128, writeFile: 128 },
     () => 1_000,
   ));
+
+it("FS-4 RN-9 a child process that writes 1 GiB loses nothing, and causes no restart", () =>
+  expectNoWaitForUploads({ child: 1_024 }, () => 0, [
+    "--health-path",
+    "/ping",
+    "--hang-timeout",
+    "2s",
+  ]));

@@ -16,6 +16,7 @@ const APPLICATION = `const fs = require("fs"), { SOURCE, PORT } = process.env;
     copyFile: (file, done) => fs.promises.copyFile(SOURCE, file, fs.constants.COPYFILE_EXCL).then(done),
     writeFile: (file, done) => fs.readFile(SOURCE, (_, bytes) => fs.writeFile(file, bytes, done)),
     renameSync: (file, done) => done(fs.renameSync(SOURCE, file)),
+    child: (file, done) => require("child_process").execFile("cp", [SOURCE, file], done),
     ping: (_, done) => done(),
   };
   console.log("started", process.pid);
@@ -52,13 +53,15 @@ export async function timed(server: Server, name: string): Promise<number> {
 
 /**
  * Uploads files of these sizes beside other requests, and then finds them in the log.
- * @param boundMsOf - the longest wait of another request, given the upload's own time
+ * @param boundMsOf - the longest wait of another request, given the upload's own time. A child
+ *   process cannot be slowed, so no bound applies to it.
  */
 export async function expectNoWaitForUploads(
   sizes: Readonly<Record<string, number>>,
   boundMsOf: (uploadMs: number) => number,
+  flags: readonly string[] = [],
 ): Promise<void> {
-  const server = await startUploads();
+  const server = await startUploads(flags);
   const hashes = new Map<string, string>();
   for (const [name, mib] of Object.entries(sizes)) {
     writeSource(server, mib);
@@ -67,8 +70,10 @@ export async function expectNoWaitForUploads(
     const upload = timed(server, name).finally(() => (isDone = true));
     let waitMsMax = 0;
     for (; !isDone; await sleep(10)) waitMsMax = Math.max(waitMsMax, await timed(server, "ping"));
-    expect.soft(waitMsMax, name).toBeLessThan(boundMsOf(await upload));
+    const boundMs = boundMsOf(await upload);
+    if (name !== "child") expect.soft(waitMsMax, name).toBeLessThan(boundMs);
   }
+  expect(server.starts).toBe(1);
   await server.current.signal("SIGKILL");
   rmSync(server.at("data"), { recursive: true });
   await server.run(["node", "app.cjs"]).prints("started");

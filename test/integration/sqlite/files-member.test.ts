@@ -107,7 +107,7 @@ describe("before a commit", () => {
   });
 
   it.each(["its own check", "the log"])(
-    "FS-4 if %s finds the disk full, commits fail until the file is logged",
+    "FS-4 if %s finds the disk full, commits and a planned move fail until the file is logged",
     async (finder) => {
       const { log, leader } = await pair();
       const full = new ReplicationError("OVERLOADED", FULL);
@@ -119,6 +119,7 @@ describe("before a commit", () => {
       leader.write("data/a", "abc");
       for (const _ of ["a commit", "its repetition"])
         expect(await leader.commit().catch(isDiskRefusal)).toBe(true);
+      expect(await leader.drain().catch(isDiskRefusal)).toBe(true);
       free();
       await leader.commit();
       expect(await leader.logged()).toEqual(["data/a"]);

@@ -16,11 +16,12 @@ import {
 } from "node:fs";
 import path from "node:path";
 import { describe, expect, it, onTestFinished } from "vitest";
-import type { EmbeddedMode } from "../../harness/embedded-cluster.ts";
+import { clusterEnvironments, type EmbeddedMode } from "../../harness/embedded-cluster.ts";
 import { memoryVolume, mountAt } from "../../harness/faults/volumes.ts";
 import { NORNICCTL } from "../../harness/nornicd.ts";
 import { requires } from "../../harness/prerequisites.ts";
 import { activeFirst, Scripted } from "../../harness/scripted.ts";
+import { Server, servingFirst } from "../../harness/served.ts";
 import { POLLS } from "../../harness/supervised.ts";
 import { until } from "../../harness/until.ts";
 import { repeated, repetition } from "../../support/lane-sampling.ts";
@@ -237,6 +238,28 @@ it(
     const moved = await activeFirst(others);
     expect(moved[0].texts()).toEqual(expected);
     expect((await failOver([...moved, leader])).texts()).toEqual(expected);
+  },
+);
+
+it(
+  "FS-9 the super-journal of two listed databases is no unlisted write",
+  requires("linux"),
+  async () => {
+    const application = `const db = require("better-sqlite3")("a.db");
+    db.exec("ATTACH 'b.db' AS b; CREATE TABLE IF NOT EXISTS t (n); CREATE TABLE IF NOT EXISTS b.u (n)");
+    require("http").createServer((_, response) => {
+      db.exec("BEGIN; INSERT INTO t VALUES (1); INSERT INTO u VALUES (1); COMMIT");
+      response.end(db.prepare("SELECT (SELECT count(*) FROM t), count(*) FROM u").raw().get().join());
+    }).listen(process.env.PORT, "127.0.0.1");`;
+    const servers: Server[] = [];
+    for (const settings of await clusterEnvironments("raft", { NORNICDB_FILES: "a.db,b.db" }))
+      servers.push(await Server.create(settings, { "app.cjs": application }));
+    for (const server of servers) server.run(["node", "app.cjs"]);
+    const commit = async (server: Server) => (await server.request("/")).text();
+    const [leader, ...others] = await servingFirst(servers);
+    expect([await commit(leader), await commit(leader)]).toEqual(["1,1", "2,2"]);
+    await leader.current.signal("SIGKILL");
+    expect(await commit((await servingFirst(others))[0])).toBe("3,3");
   },
 );
 

@@ -11,7 +11,10 @@ import { repetition } from "../../support/lane-sampling.ts";
 
 // A share of the upload's own time also holds on a busy machine. The chaos test has the bound of 1 s.
 it("HO-4 other responses do not wait for a large upload", { timeout: 1_800_000 }, () =>
-  expectNoWaitForUploads({ stream: 32, rename: 32, copyFile: 32, writeFile: 32 }, (ms) => ms / 2),
+  expectNoWaitForUploads(
+    { stream: 32, rename: 32, copyFile: 32, writeFile: 32, child: 32 },
+    (ms) => ms / 2,
+  ),
 );
 
 it("FS-4 FS-11 a response follows all that was written to a large file that stays open", async () => {
