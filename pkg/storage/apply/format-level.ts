@@ -88,6 +88,8 @@ export const FEATURE_LEVELS = {
    * cover a whole entity or assign a tagged value, and reports whether it changed the data.
    */
   explicitResolutions: 15,
+  /** A conflict with a deletion lists and records the entity as its region wrote it. */
+  ownVersions: 15,
 } as const;
 
 export type LevelFeature = keyof typeof FEATURE_LEVELS;

@@ -321,7 +321,11 @@ export class RegionalRules implements StateRules {
     wallMs: number,
   ): EncodedChange[] {
     if (writes.length === 0) return [];
-    const ending = { how: "overwritten", retains: retainsConflicts(state, this.level) } as const;
+    const ending = {
+      how: "overwritten",
+      retains: retainsConflicts(state, this.level),
+      hasOwnVersions: isFeatureEnabled("ownVersions", this.level),
+    } as const;
     return [encodeLocalChange(state.write(writes, wallMs, ending), this.level)];
   }
 

@@ -37,7 +37,9 @@ export function resolve(
   const images = (): string =>
     canonicalText(writes.map(({ key }) => state.image(key) ?? null) as unknown as JsonValue);
   const before = images();
-  const changes = [encodeLocalChange(state.write(writes, wallMs, ending), level)];
+  const hasOwnVersions = isFeatureEnabled("ownVersions", level);
+  const change = state.write(writes, wallMs, { ...ending, hasOwnVersions });
+  const changes = [encodeLocalChange(change, level)];
   const changed = images() !== before;
   const value = { op: "resolve", id, outcome: "updated" };
   const isReported = isFeatureEnabled("explicitResolutions", level);

@@ -2,6 +2,7 @@ import { invariant, type JsonObject, type JsonValue } from "../../../base/index.
 import { canonicalText } from "../../canonical.ts";
 import type { ClosedConflict, Conflict } from "../conflicts/conflict.ts";
 import type { ConflictResolver, Image } from "../conflicts/conflict-resolver.ts";
+import { withOwnVersions } from "../conflicts/own-versions.ts";
 import { checkRetentionLimit, retentionChanges } from "../conflicts/retained-conflicts.ts";
 import { REGION_LIMITS } from "../limits.ts";
 import type { Change, EntityChange, PropertyWrite } from "./change.ts";
@@ -85,6 +86,8 @@ export interface ConflictEnding {
   readonly named?: readonly Conflict[] | undefined;
   /** MR-78: the conflicts that are not named stay open. */
   readonly retains?: boolean | undefined;
+  /** From format level 15: the conflicts are recorded as `withOwnVersions` lists them. */
+  readonly hasOwnVersions?: boolean | undefined;
 }
 
 export interface WriteContext {
@@ -102,11 +105,17 @@ export interface WriteContext {
  * @throws ReplicationError `CONFLICT` if an entity cannot retain another conflict
  */
 export function makeChange(writes: readonly EntityWrite[], context: WriteContext): Change {
-  const { how, resolves, named = [], retains } = context.ending;
-  const close = ({ superseded: _, ...conflict }: Conflict): ClosedConflict =>
-    resolves !== undefined && resolves !== conflict.id
+  const { how, resolves, named = [], retains, hasOwnVersions } = context.ending;
+  const recorded = (conflict: Conflict): Conflict =>
+    hasOwnVersions
+      ? withOwnVersions(conflict, context.getEntity(conflict.key), context.conflictResolver)
+      : conflict;
+  const close = (given: Conflict): ClosedConflict => {
+    const { superseded: _, ...conflict } = recorded(given);
+    return resolves !== undefined && resolves !== conflict.id
       ? { ...conflict, how, resolvedWith: resolves }
       : { ...conflict, how };
+  };
   const closed = named.map(close);
   const retained: Conflict[] = [];
   const entities = writes.map((given) => {
@@ -120,7 +129,7 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
     for (const [at, conflict] of write.endpointConflicts?.entries() ?? []) {
       if (isAmong(named, conflict)) continue;
       if (retains) retained.push(conflict);
-      else if (at < REGION_LIMITS.closedConflictsMax) closed.push({ ...conflict, how });
+      else if (at < REGION_LIMITS.closedConflictsMax) closed.push({ ...recorded(conflict), how });
     }
     return toEntityChange(write, entity, context);
   });
@@ -128,7 +137,7 @@ export function makeChange(writes: readonly EntityWrite[], context: WriteContext
     // A resolution is how an entity gets back under the limit.
     for (const conflict of how === "resolved" ? [] : retained)
       checkRetentionLimit(context.getEntity(conflict.key) as Entity, conflict);
-    for (const change of retentionChanges(retained, named)) entities.push(change);
+    for (const change of retentionChanges(retained.map(recorded), named)) entities.push(change);
   }
   const { dot, reading, seen } = context;
   const { ms, counter } = reading;

@@ -1,7 +1,10 @@
+import { isFeatureEnabled } from "../../apply/format-level.ts";
 import { checkLimit } from "../../graph/queries.ts";
 import { ContentTotals } from "../../integrity/inspect-content.ts";
 import type { Connection } from "../../sqlite/connection.ts";
 import { SqliteReader } from "../../sqlite/graph/sqlite-reader.ts";
+import { storedFormat } from "../../sqlite/schema.ts";
+import type { Session } from "../apply/materialize.ts";
 import { openSession, type RegionalOptions, regionOfNotes } from "../apply/open-session.ts";
 import { resolve } from "../apply/resolve-operation.ts";
 import { toChoice } from "../codec/region-commands.ts";
@@ -15,6 +18,7 @@ import {
   noOpenConflict,
   openConflictsOf,
 } from "../conflicts/open-conflicts.ts";
+import { withOwnVersions } from "../conflicts/own-versions.ts";
 import type { Choice } from "../conflicts/resolve-conflict.ts";
 import { REGION_LIMITS } from "../limits.ts";
 import { formatHlc } from "../merge/hlc.ts";
@@ -63,7 +67,7 @@ export class RegionFileReader extends SqliteReader {
       const conflicts: Conflict[] = [];
       let chars = 0;
       for (const key of keys) {
-        const found = openConflictsOf(key, session);
+        const found = openConflictsOf(key, session).map((one) => this.#asListed(one, session));
         conflicts.push(...found);
         chars += found.length === 0 ? 0 : JSON.stringify(found).length;
         if (chars > REGION_LIMITS.pageCharsMax) return { conflicts, next: key };
@@ -76,8 +80,16 @@ export class RegionFileReader extends SqliteReader {
     return this.#inTransaction(() => {
       const region = this.region();
       if (region === undefined) return undefined;
-      return findConflict(id, openSession(this.#store(), region, this.#options));
+      const session = openSession(this.#store(), region, this.#options);
+      const found = findConflict(id, session);
+      return found && this.#asListed(found, session);
     });
+  }
+
+  /** Regions of different releases must list the same conflicts, so this follows the format level. */
+  #asListed(conflict: Conflict, { entities, state }: Session): Conflict {
+    if (!isFeatureEnabled("ownVersions", storedFormat(this.#connection).level)) return conflict;
+    return withOwnVersions(conflict, entities.get(conflict.key), state.conflictResolver);
   }
 
   /**
