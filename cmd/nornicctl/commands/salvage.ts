@@ -75,9 +75,11 @@ export async function salvageShow(
   page: PageOptions,
 ): Promise<CommandResult> {
   const body = await client.admin("show salvage", { id, after: page.after, limit: page.limit });
+  const refusals = new Map(list(body.refused).map(({ index, message }) => [index, message]));
   const rows = list(body.entries).flatMap((entry) => {
     const { index, term, request_id, at, rejected } = entry;
     const [first, ...rest] = operationLines(entry);
+    if (refusals.has(index)) rest.push(`the replay refused it: ${show(refusals.get(index))}`);
     return [
       [...[index, term, request_id, at].map(show), `${rejected ? "had no effect: " : ""}${first}`],
       ...rest.map((line) => ["", "", "", "", line]),

@@ -1,7 +1,7 @@
 import type { WriteResult } from "../mode/tickets.ts";
 import type { VersionGuard, VersionGuards } from "../ports/index.ts";
 import type { Relocation, ReplayJournal } from "./replay-journal.ts";
-import type { SalvagedEntry } from "./salvage-files.ts";
+import type { RefusedWrite, SalvagedEntry } from "./salvage-files.ts";
 
 export interface ReplayDeps {
   readonly journal: ReplayJournal;
@@ -41,7 +41,7 @@ export class Replay {
     applied: 0,
     known: 0,
     refused_count: 0,
-    refused: [] as { index: number; code: string; message: string }[],
+    refused: [] as RefusedWrite[],
   };
 
   constructor(deps: ReplayDeps) {

@@ -91,7 +91,8 @@ export class SalvageCommands {
       bytes += entry.payload.length + String(shown.sql ?? "").length;
     }
     const next = more ? (page.at(-1)?.index ?? null) : null;
-    return { ...toJson(files.summary(id), rules), entries: page, more, after: next };
+    const file = toJson(files.summary(id), rules);
+    return { ...file, refused: files.refusals(id), entries: page, more, after: next };
   }
 
   /**
@@ -118,7 +119,7 @@ export class SalvageCommands {
       const offer = (payloads: readonly Uint8Array[]) => this.#submit(payloads, batches++ === 0);
       const replay = new Replay({ journal, guards, offer });
       const report = await replay.run(files.entries(id));
-      await files.markReplayed(id, report.refused_count);
+      await files.markReplayed(id, report.refused_count, report.refused);
       return { id, ...report };
     } finally {
       this.#replaying.delete(id);

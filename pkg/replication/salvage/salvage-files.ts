@@ -60,6 +60,13 @@ export interface SalvageSummary {
   readonly compacted: number;
 }
 
+/** A write that a replay could not apply. */
+export type RefusedWrite = {
+  readonly index: number;
+  readonly code: string;
+  readonly message: string;
+};
+
 export interface SalvagedEntry {
   readonly index: LogIndex;
   readonly term: Term;
@@ -234,10 +241,24 @@ export class SalvageFiles {
     return new ReplayJournal(this.#fileSystem, this.#journalPath(id));
   }
 
-  /** Records durably that the file has been replayed. */
-  async markReplayed(id: string, refused = 0): Promise<void> {
+  /** The writes that the last replay refused, as far as it listed them. */
+  refusals(id: string): readonly RefusedWrite[] {
     this.#check(id);
-    const text = `${JSON.stringify({ at: this.#clock.wallMs(), ...(refused > 0 && { refused }) })}\n`;
+    return (this.#replayRecord(id)?.refusals ?? []) as readonly RefusedWrite[];
+  }
+
+  /**
+   * Records durably that the file has been replayed.
+   * @param refused - the number of refused writes, of which `refusals` lists the first
+   */
+  async markReplayed(
+    id: string,
+    refused = 0,
+    refusals: readonly RefusedWrite[] = [],
+  ): Promise<void> {
+    this.#check(id);
+    const record = { at: this.#clock.wallMs(), ...(refused > 0 && { refused, refusals }) };
+    const text = `${JSON.stringify(record)}\n`;
     await replaceFile(this.#fileSystem, this.#replayedPath(id), text);
     this.#listed = undefined;
   }
@@ -328,10 +349,14 @@ export class SalvageFiles {
   }
 
   #lastReplay(id: string): Pick<SalvageSummary, "replayedAt" | "refused"> {
+    const record = this.#replayRecord(id);
+    return { replayedAt: record ? Number(record.at) : null, refused: Number(record?.refused ?? 0) };
+  }
+
+  #replayRecord(id: string): { readonly [key: string]: JsonValue } | undefined {
     const path = this.#replayedPath(id);
-    if (!this.#fileSystem.exists(path)) return { replayedAt: null, refused: 0 };
-    const { at, refused = 0 } = parse(readFile(this.#fileSystem, path).toString(), path);
-    return { replayedAt: Number(at), refused: Number(refused) };
+    if (!this.#fileSystem.exists(path)) return undefined;
+    return parse(readFile(this.#fileSystem, path).toString(), path);
   }
 
   #verify(id: string, file: File): void {
