@@ -29,6 +29,7 @@ describe("client addresses of members", () => {
     expect(addresses.of("n2")).toBe("http://n2:2");
     await time.advance(REFRESH_MS);
     expect(addresses.of("n2")).toBeUndefined();
+    expect(addresses.lastOf("n2")).toBe("http://n2:2");
     addresses.close();
   });
 

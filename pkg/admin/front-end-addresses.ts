@@ -40,6 +40,7 @@ export class FrontEndAddresses {
   readonly #timers: Timers;
   #own: FrontEnds = { http: null, bolt: null };
   #known: ReadonlyMap<string, CachedAddresses> = new Map();
+  readonly #lastUrls = new Map<string, string | null>();
   #inFlight: Promise<void> | undefined;
   #closed = false;
   #leaderId: string | undefined;
@@ -56,6 +57,11 @@ export class FrontEndAddresses {
   /** A member's HTTP URL. */
   of(nodeId: string): string | undefined {
     return this.#known.get(nodeId)?.http ?? undefined;
+  }
+
+  /** A member's last known HTTP URL. It suits a link, but is too old for a redirect. */
+  lastOf(nodeId: string): string | undefined {
+    return this.#lastUrls.get(nodeId) ?? undefined;
   }
 
   boltOf(nodeId: string): string | undefined {
@@ -122,6 +128,7 @@ export class FrontEndAddresses {
         timeoutMs: REQUEST_TIMEOUT_MS,
       });
       this.#known = toAddresses(response, this.#known);
+      for (const [id, { http }] of this.#known) this.#lastUrls.set(id, http);
       const answered = Object.keys(Object(response));
       const isLeaderThere = this.#leaderId === undefined || answered.includes(this.#leaderId);
       const isComplete = isLeaderThere && answered.every((id) => this.#known.has(id));

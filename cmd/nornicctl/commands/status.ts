@@ -33,23 +33,24 @@ export async function status(client: Client): Promise<CommandResult> {
   });
   const isHealthy = health.status === "ok";
   const backup = own.backup ? await backupStatus(client, object(own.backup)) : undefined;
-  const files = await filesStatus(client);
+  const ownFiles = await filesStatus(client);
   const ofLeader = leaderReport(cluster);
   const problems = clusterProblems(ownReport(own), [ofLeader]);
   const application = object(cluster.application);
   const isWorking = isHealthy && application.serving !== false && !problems.some(isFailure);
+  const isCurrent = isLeadersView(cluster);
+  const files = isCurrent ? ownFiles : ownFiles && { ...ownFiles, pending: null, lagMs: null };
   const rows = [
     ["node", show(own.node_id)],
     ["cluster", show(cluster.cluster_id)],
     ["mode", show(own.mode)],
-    ...("primary_region" in own
-      ? [["region", `${show(own.region)} (primary: ${show(own.primary_region)})`]]
-      : []),
+    ...regionRow(own),
     ["role", show(own.role)],
     ...pauseRow(own.failover_paused_until),
     ["state", own.reason ? `${show(own.state)}: ${show(own.reason)}` : show(own.state)],
     ["healthy", show(isHealthy)],
     ["leader", leaderText(object(cluster.leader))],
+    ...(cluster.leader ? [] : otherMemberRows(list(cluster.members), own.node_id)),
     ...(application.summary === undefined ? [] : [["application", show(application.summary)]]),
     ["term", show(own.term)],
     ["log", `${rangeText(log.first_index, log.last_index)}, ${sizeText(log.log_bytes)}`],
@@ -58,7 +59,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ["applied", show(object(storage.applied).index)],
     ["stored", show(object(storage.storage_durable).index)],
     ["pending", show(log.pending_proposals)],
-    ["lag", `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms`],
+    ["lag", isCurrent ? `${show(own.lag_entries)} entries, ${show(own.lag_ms)} ms` : "unknown"],
     ...faultToleranceRows(object(own.fault_tolerance), cluster),
     ...(backup === undefined ? [] : [["backup", backup.text]]),
     ...(files === undefined ? [] : [["files", filesText(files)]]),
@@ -66,7 +67,7 @@ export async function status(client: Client): Promise<CommandResult> {
     ...setAsideRows(own),
     ...problems.filter(({ message }) => message !== own.reason).flatMap(problemRows),
   ];
-  const members = membersText(list(cluster.members), 2, ["region", "application", "files"]);
+  const members = statusMembersText(cluster);
   const conflicts = conflictsText(own, cluster);
   const next =
     conflicts ||
@@ -87,6 +88,34 @@ export async function status(client: Client): Promise<CommandResult> {
     },
     text: `${table(rows)}${members && `\n${members}`}${next}`,
   };
+}
+
+/** Without the leader's report, this node may lack any number of entries and files. */
+function isLeadersView({ leader, as_seen_by }: Json): boolean {
+  return Boolean(leader) && as_seen_by === object(leader).id;
+}
+
+function statusMembersText(cluster: Json): string {
+  const isKnown = ({ id, healthy }: Json) =>
+    healthy || id === cluster.as_seen_by || isLeadersView(cluster);
+  const members = list(cluster.members).map((one) =>
+    isKnown(one) ? one : { ...one, healthy: "unknown" },
+  );
+  return membersText(members, 2, ["region", "application", "files"]);
+}
+
+function regionRow(own: Json): readonly (readonly string[])[] {
+  if (!("primary_region" in own)) return [];
+  return [["region", `${show(own.region)} (primary: ${show(own.primary_region)})`]];
+}
+
+/** A node that knows no leader may be the only one that is cut off. */
+function otherMemberRows(members: readonly Json[], own: unknown): readonly (readonly string[])[] {
+  const others = members.filter(({ id }) => id !== own);
+  if (others.length === 0) return [];
+  const urls = others.flatMap(({ http }) => (typeof http === "string" ? show(http) : []));
+  const ask = urls.length === 0 ? "ask them" : `ask them at ${urls.sort().join(", ")}`;
+  return [["others", `unknown from this node; ${ask}`]];
 }
 
 function pauseRow(until: unknown): readonly (readonly string[])[] {
@@ -121,7 +150,7 @@ function problemRows(found: HealthProblem): readonly (readonly string[])[] {
 }
 
 function leaderText({ id, address }: Json): string {
-  if (id === undefined) return "none";
+  if (id === undefined) return "none known";
   return address ? `${show(id)} at ${show(address)}` : show(id);
 }
 
@@ -132,7 +161,7 @@ function sizeText(bytes: unknown): string {
 /** Shows the replication lag of this node and its peers; exit 2 if one exceeds `max`. */
 export async function lag(client: Client, max: number | undefined): Promise<CommandResult> {
   const body = await client.json("/admin/replication/lag");
-  if (typeof body.lag_entries !== "number") throw unexpected(client, "/admin/replication/lag");
+  if (body.lag_entries === undefined) throw unexpected(client, "/admin/replication/lag");
   const peers = list(body.peers);
   const rows = [
     ["node", "entries", "ms", "bytes"],
@@ -145,8 +174,7 @@ export async function lag(client: Client, max: number | undefined): Promise<Comm
     ]),
   ];
   const worst = Math.max(
-    body.lag_entries,
-    ...peers.map(({ lag_entries }) => (typeof lag_entries === "number" ? lag_entries : Infinity)),
+    ...[body, ...peers].map(({ lag_entries: lag }) => (typeof lag === "number" ? lag : Infinity)),
   );
   const behind = max !== undefined && worst > max;
   return {

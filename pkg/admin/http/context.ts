@@ -25,6 +25,8 @@ export interface AdminContext {
   readonly metricsText: () => Awaitable<string>;
   /** Returns the HTTP URL of a node, if it is known. */
   readonly httpOf: (nodeId: string) => string | undefined;
+  /** Like `httpOf`, however long ago the node last responded. */
+  readonly lastHttpOf: (nodeId: string) => string | undefined;
   /** Like `httpOf`, but queries the node if its URL is not known yet. */
   readonly findHttp: (nodeId: string) => Awaitable<string | undefined>;
 }

@@ -28,7 +28,7 @@ import { handleUnmatched } from "./unmatched.ts";
 export interface ListenerDeps
   extends OriginPolicy,
     Pick<AdminContext, "service" | "timers" | "random" | "logger" | "metricsText">,
-    Partial<Pick<AdminContext, "httpOf" | "findHttp" | "authenticator">> {
+    Partial<Pick<AdminContext, "httpOf" | "lastHttpOf" | "findHttp" | "authenticator">> {
   /** The listen address. Port 0 selects a free port. */
   readonly address: Address;
   readonly tls?: ClientTls | undefined;
@@ -101,6 +101,7 @@ class FastifyHttpServer implements HttpServer {
       paths: new PathTable(),
       access: new Access({ ...deps, service: { audit: service.audit, authenticator } }, "http"),
       httpOf: deps.httpOf ?? (() => undefined),
+      lastHttpOf: deps.lastHttpOf ?? deps.httpOf ?? (() => undefined),
       findHttp: deps.findHttp ?? deps.httpOf ?? (() => undefined),
     };
     this.#events = new EventSockets(this.#context);

@@ -36,6 +36,7 @@ export async function listenHttp(
     timers: systemTimers,
     random: systemRandom,
     httpOf: (nodeId) => addresses.of(nodeId),
+    lastHttpOf: (nodeId) => addresses.lastOf(nodeId),
     findHttp: (nodeId) => addresses.find(nodeId),
   });
   const bound = await server.listen().catch(explainAddressError(name));

@@ -45,7 +45,7 @@ export interface MemberApplication {
 }
 
 export interface ClusterApplication {
-  /** Null if the member that should run the application has not reported its state. */
+  /** Null if the member that should run the application is not known, or has not reported. */
   readonly isServing: boolean | null;
   /** Continues a sentence whose subject is the application. */
   readonly summary: string;
@@ -57,6 +57,7 @@ export interface Member {
   nodeId(): string;
   leaderId(): string | null;
   mode(): string;
+  order(action: "record move", args: { readonly cause: string }): Promise<unknown>;
   health(): Promise<Pick<Health, "region">>;
 }
 
@@ -125,7 +126,7 @@ export function summarize(
   const [first] = [...assigned.filter(({ cause }) => cause !== undefined), ...assigned];
   if (first === undefined)
     return leaderId === null
-      ? result(false, "does not serve: no member leads")
+      ? result(null, "may serve elsewhere; that is unknown here, because no leader is known")
       : result(null, `may serve on ${leaderId}, which has not reported yet`);
   const {
     id,

@@ -57,7 +57,9 @@ function memberProblems({ nodeId, leaderId }: Partial<Health>, peer: PeerHealth)
     return [problem("member_unready", cause, { subject, ...(severity && { severity }) })];
   }
   if (peer.healthy === false) {
-    const down = problem("member_down", `${subject} is not replicating`, { subject });
+    // Without a leader, this node may be the one that is cut off.
+    const fact = leaderId === null ? "is out of this node's reach" : "is not replicating";
+    const down = problem("member_down", `${subject} ${fact}`, { subject });
     const text = `start or reconnect it; if it is lost, run ${sh`nornicctl member remove ${subject}`}, because upgrades wait for it`;
     return [peer.role === "learner" ? { ...down, remedy: { text } } : down];
   }

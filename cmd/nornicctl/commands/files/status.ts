@@ -18,10 +18,13 @@ export function filesText({
   setAside,
 }: Json): string {
   const { path, doneBytes, totalBytes } = object(transfer);
+  const lag =
+    state === "waiting"
+      ? "not compared with the log yet"
+      : `lag ${show(pending)} files, ${show(lagMs)} ms`;
   return [
     `${show(count)}, ${bytesText(Number(bytes))}`,
-    state === "waiting" && "not compared with the log yet",
-    state !== "waiting" && `lag ${show(pending)} files, ${show(lagMs)} ms`,
+    pending === null ? "lag unknown" : lag,
     path && `${show(path)}: ${bytesText(Number(doneBytes))} of ${bytesText(Number(totalBytes))}`,
     Array.isArray(setAside) && setAside.length > 0 && `set aside: ${setAside.length}`,
   ]

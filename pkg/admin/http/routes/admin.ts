@@ -45,15 +45,7 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
     });
   const health = () => service.health();
   const cluster = () => service.clusterHealth();
-  const status = async () => {
-    const [ofLeader, application] = await Promise.all([cluster(), service.clusterApplication()]);
-    const own = await health();
-    const ofMembers = clusterProblems(own, applicationReports(application), []);
-    const problems = problemsBody(clusterProblems({ ...own, problems: ofMembers }, [ofLeader]));
-    const body = { ...clusterStatus(ofLeader), problems };
-    const withUrls = body.members.map((one) => ({ ...one, http: context.httpOf(one.id) ?? null }));
-    return withApplication({ ...body, members: withUrls }, application);
-  };
+  const status = () => statusBody(context);
   addStatusRoute("/cluster/status", "Leader, members, term, commit index", status);
   addStatusRoute("/admin/cluster/status", "Leader, members, term, commit index", status);
   addStatusRoute("/cluster/nodes", "All members", async () => ({
@@ -104,6 +96,22 @@ function addStatusRoutes(app: FastifyInstance, context: AdminContext): void {
   });
 }
 
+async function statusBody(context: AdminContext): Promise<object> {
+  const { service } = context;
+  const [ofLeader, application] = await Promise.all([
+    service.clusterHealth(),
+    service.clusterApplication(),
+  ]);
+  const own = await service.health();
+  const ofMembers = clusterProblems(own, applicationReports(application), []);
+  const problems = problemsBody(clusterProblems({ ...own, problems: ofMembers }, [ofLeader]));
+  const body = { ...clusterStatus(ofLeader), problems };
+  // Without a leader, this node may be the one that is cut off, and the others may be up.
+  const httpOf = ofLeader.isLeader ? context.httpOf : context.lastHttpOf;
+  const withUrls = body.members.map((one) => ({ ...one, http: httpOf(one.id) ?? null }));
+  return withApplication({ ...body, members: withUrls }, application, ofLeader);
+}
+
 function addWhoamiRoute(app: FastifyInstance, context: AdminContext, hasDatabase: boolean): void {
   addRoute(app, context, {
     ...READ_ROUTE,
@@ -145,7 +153,8 @@ function addClusterHealthRoute(app: FastifyInstance, context: AdminContext): voi
       const all = members(clusterHealth);
       const isUp = clusterHealth.leaderId !== null && application?.isServing !== false;
       const healthy = isUp && all.every((member) => member.healthy);
-      sendJson(reply, healthy ? 200 : 503, withApplication({ healthy, members: all }, application));
+      const body = withApplication({ healthy, members: all }, application, clusterHealth);
+      sendJson(reply, healthy ? 200 : 503, body);
     },
   });
 }

@@ -1,10 +1,14 @@
 import type { ClusterApplication } from "../../../replication/client/cluster-application.ts";
 import type { Health } from "../../../replication/index.ts";
 
-/** Adds the application of `run` to a response and to its members, if the cluster has one. */
+/**
+ * Adds the application of `run` to a response and to its members, if the cluster has one.
+ * @param cluster - the leader's health report, or this node's if the leader is out of reach
+ */
 export function withApplication<Body extends { readonly members: readonly { id: string }[] }>(
   body: Body,
   application: ClusterApplication | undefined,
+  cluster: Pick<Health, "isLeader">,
 ): object {
   if (application === undefined) return body;
   const { isServing, summary, members } = application;
@@ -21,12 +25,17 @@ export function withApplication<Body extends { readonly members: readonly { id: 
       replaced_sets: report?.replacedSets,
     };
   };
+  // A member measures its files against its own log, which may lack the leader's entries.
+  const filesOf = (id: string): object | undefined => {
+    const status = members.find((one) => one.id === id)?.files?.status;
+    return cluster.isLeader ? status : status && { ...status, pending: null, lagMs: null };
+  };
   return {
     ...body,
     members: body.members.map((one) => ({
       ...one,
       application: ofMember(one.id),
-      files: members.find(({ id }) => id === one.id)?.files?.status,
+      files: filesOf(one.id),
     })),
     application: {
       serving: isServing,

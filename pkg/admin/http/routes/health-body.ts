@@ -112,8 +112,8 @@ export function members(health: Health) {
     role: health.role,
     healthy: health.healthy,
     match_index: health.durableIndex as number | null,
-    lag: health.lagEntries as number | null,
-    lag_ms: health.lagMs as number | null,
+    lag: health.leaderId === null ? null : health.lagEntries,
+    lag_ms: health.leaderId === null ? null : health.lagMs,
     lag_bytes: health.isLeader ? 0 : (null as number | null),
   };
   const others = health.peers.map(
@@ -152,14 +152,15 @@ export function clusterStatus(health: Health) {
 
 /**
  * Returns the replication lag of this node and its peers. This node's lag is the larger of two
- * values: the one it measures and the one the leader reports for it.
+ * values: the one it measures and the one the leader reports for it. It is null without a leader.
  */
 export function replicationLag(own: Health, cluster: Health) {
   const all = members(cluster);
   const asSeen = all.find(({ id }) => id === own.nodeId);
+  const isKnown = cluster.leaderId !== null;
   return {
-    lag_entries: Math.max(own.lagEntries, asSeen?.lag ?? 0),
-    lag_ms: Math.max(own.lagMs, asSeen?.lag_ms ?? 0),
+    lag_entries: isKnown ? Math.max(own.lagEntries, asSeen?.lag ?? 0) : null,
+    lag_ms: isKnown ? Math.max(own.lagMs, asSeen?.lag_ms ?? 0) : null,
     lag_bytes: asSeen?.lag_bytes ?? null,
     as_seen_by: cluster.nodeId,
     peers: all
