@@ -240,6 +240,7 @@ const INTERNAL = {
   "raise version": ALL,
   "front ends": { ...REPLICATED, peerTimeout: "poll" },
   "call members": CLIENT,
+  "record move": CLIENT,
   "member request": PEER,
   account: { ...PEER, peerTimeout: "call" },
   format: PEER,

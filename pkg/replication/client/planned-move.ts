@@ -7,7 +7,16 @@
 import type { JsonObject, JsonValue } from "../../base/index.ts";
 import { ReplicationError } from "../errors.ts";
 import { ADMIN_COMMANDS, type AdminAction } from "../requests.ts";
-import { type Member, mayHaveSupervisors } from "./cluster-application.ts";
+import {
+  type Member,
+  mayHaveSupervisors,
+  REPORT_TIMEOUT_MS,
+  SUPERVISOR_TOPIC,
+  type SupervisorResponse,
+  summarize,
+  toMemberApplication,
+} from "./cluster-application.ts";
+import type { MemberResponse } from "./member-calls.ts";
 
 /** A peer format, like the fields of the request and the response. */
 export const MOVE_TOPIC = "supervisor move";
@@ -57,22 +66,39 @@ async function stopAndTransfer<T>(
           leaving:
             ADMIN_COMMANDS[action].movesLeader === "if named" ? (leaving ?? null) : undefined,
         };
+  const ask = async <R>(topic: string, body: object, timeoutMs: number) => {
+    if (leader === replicator.nodeId()) return memberCalls.callOwn<R>(leader, topic, body);
+    return (await memberCalls.call<R>(leader, topic, body, timeoutMs)).at(0);
+  };
+  const cause = causeOf(await ask<SupervisorResponse>(SUPERVISOR_TOPIC, {}, REPORT_TIMEOUT_MS));
   // The transfer reports a leader that does not respond. One without this topic is fenced instead.
   const request = async (body: MoveRequest): Promise<MoveResponse> => {
-    const [response] =
-      leader === replicator.nodeId()
-        ? [await memberCalls.callOwn<MoveResponse>(leader, MOVE_TOPIC, body)]
-        : await memberCalls.call<MoveResponse>(leader, MOVE_TOPIC, body, REQUEST_TIMEOUT_MS);
+    const response = await ask<MoveResponse>(MOVE_TOPIC, body, REQUEST_TIMEOUT_MS);
     return response !== undefined && "value" in response ? response.value : { isEnding: false };
   };
   try {
     let response = await request(move);
     while (response.isEnding) response = await request(move);
-    if (response.refusal === undefined) return await transfer();
+    if (response.refusal === undefined) {
+      const result = await transfer();
+      // Like the rest of the history, this is best effort.
+      if (cause !== undefined && move.leaving === undefined)
+        replicator.order("record move", { cause }).catch(() => {});
+      return result;
+    }
     const hint = "correct that, and repeat the command; see nornicctl doctor";
     throw new ReplicationError("CONFLICT", `${leader} stays leader: ${response.refusal}`, { hint });
   } catch (error) {
     await request({ hasFailed: true }).catch(() => {});
     throw error;
   }
+}
+
+/** The failure of the leader's application, which the history otherwise shows as a planned handover. */
+function causeOf(response: MemberResponse<SupervisorResponse> | undefined): string | undefined {
+  const leader = response && toMemberApplication(response);
+  if (leader?.state !== "no_command" && leader?.state !== "failed" && !leader?.report?.failures)
+    return undefined;
+  const { isServing, summary } = summarize([leader], leader.id);
+  return isServing ? undefined : `the application ${summary}`;
 }

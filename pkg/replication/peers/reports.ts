@@ -62,6 +62,11 @@ export function reportHandlers(deps: ReportsDeps) {
       return new ReplicationError("NO_LEADER", "no leader is known", { retryAfterMs: 1_000, hint });
     },
     failovers: () => failovers.list() as never,
+    "record move": ({ cause }) => {
+      const epoch = host.health().term;
+      failovers.record({ event: "moved_leadership", epoch, cause: String(cause) });
+      return null;
+    },
     "log history": () => host.logHistory(),
     account: () => refresh().then(() => diagnostics() as never),
     accounts: async () => {

@@ -23,7 +23,7 @@ const NAMES =
   history identity, coordinate, call members, raise version, front ends, account, format,
   log history, member request, read here, shared settings, sync latency, skip entry, apply report,
   bootstrap report, log entries, member settings, move member, place member, pause failover here,
-  read index, toString, step down`.split(/,\s+/);
+  read index, record move, toString, step down`.split(/,\s+/);
 
 /** Invalid wherever the request would change the cluster. `isTraced` marks its messages. */
 const ARGS = {

@@ -390,7 +390,12 @@ describe("raft core: leadership transfer", () => {
     ]);
     cluster.tick(["n1", "n2"], ELECTION);
     expect(cluster.takeResponses("n1")).toMatchObject([
-      { kind: "refuse", code: "LAGGING", tickets: [6] },
+      {
+        kind: "refuse",
+        code: "CONFLICT",
+        tickets: [6],
+        reason: "n3 is unreachable; n1 stays leader",
+      },
     ]);
     cluster.propose("n1", 8);
     cluster.deliver();

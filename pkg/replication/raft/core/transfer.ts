@@ -33,7 +33,8 @@ export function onTransfer(turn: Turn, input: Of<"transfer">): void {
   } else if (target === self) {
     refuse(turn, [ticket], "CONFLICT", `${target} is already the leader`, "no action is needed");
   } else if (!isEligibleSuccessor(turn, target)) {
-    const reason = `${target} is not an active voter; ${self} stays leader`;
+    const cause = isUnreachable(turn, target) ? "is unreachable" : "is not an active voter";
+    const reason = `${target} ${cause}; ${self} stays leader`;
     refuse(turn, [ticket], "INVALID", reason, "choose another voter: nornicctl member list");
   } else startTransfer(turn, target, ticket);
 }
@@ -55,6 +56,13 @@ export function transferAtShutdown(turn: Turn): void {
   if (transfer !== null && (transfer.ticket !== null || isRunning(transfer.target))) return;
   const target = bestSuccessor(turn);
   if (target !== undefined && isRunning(target)) startTransfer(turn, target, null);
+}
+
+/** Whether the member's connection has failed, or it has been silent for most of a transfer's time. */
+function isUnreachable(turn: Turn, id: NodeId): boolean {
+  const peer = leadershipOf(turn).peers.get(id);
+  if (peer === undefined) return false;
+  return peer.cutOff || 2 * (turn.s.now - peer.lastContactAt) > turn.options.ticks.transferTicks;
 }
 
 function isEligibleSuccessor(turn: Turn, id: NodeId): boolean {
@@ -132,10 +140,14 @@ export function expireTransfer(turn: Turn): void {
   const { transfer } = leadershipOf(turn);
   if (transfer === null || turn.s.now < transfer.deadline) return;
   setLead(turn, { transfer: null });
-  note(turn, "transfer_failed", `${transfer.target} did not take over in time`);
-  if (transfer.ticket !== null) {
-    refuse(turn, [transfer.ticket], "LAGGING", `${transfer.target} did not take over in time`);
-  }
+  const { target, ticket } = transfer;
+  const isGone = isUnreachable(turn, target);
+  const reason = `${target} ${isGone ? "is unreachable" : "did not take over in time"}`;
+  note(turn, "transfer_failed", reason);
+  if (ticket !== null && isGone) {
+    const hint = "start or reconnect it, or choose another voter: nornicctl member list";
+    refuse(turn, [ticket], "CONFLICT", `${reason}; ${turn.options.id} stays leader`, hint);
+  } else if (ticket !== null) refuse(turn, [ticket], "LAGGING", reason);
   if (!isLeaderGone(turn)) return;
   const successor = bestSuccessor(turn);
   if (successor !== undefined)
