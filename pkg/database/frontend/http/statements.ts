@@ -164,7 +164,7 @@ export function toHttpError(error: unknown): unknown {
   const { outcome } = error;
   const cause = { cause: error };
   if (outcome !== "not_applied" && !error.isTransient)
-    return new ReplicationError("COMMIT_UNKNOWN", error.message, { outcome });
+    return new ReplicationError("COMMIT_UNKNOWN", error.message, { outcome }, cause);
   if (error.code.includes("TransactionTimedOut"))
     return new ReplicationError("INVALID", error.message, { field: "timeout" }, cause);
   const details = { field: "statement", hint: error.code };

@@ -311,8 +311,10 @@ export class OpenTransaction implements QueryTransaction {
 
   #withOutcome(error: unknown): unknown {
     if (this.#isCommitted) return afterCommit(error, "applied", "What it wrote");
-    if (this.#batchesCommitted > 0)
-      return afterCommit(error, "partial", `What its first ${this.#batchesCommitted} parts wrote`);
+    if (this.#batchesCommitted > 0) {
+      const batches = this.#batchesCommitted === 1 ? "batch" : `${this.#batchesCommitted} batches`;
+      return afterCommit(error, "partial", `What its first ${batches} wrote`);
+    }
     // The failure of a repeated request says nothing about its first execution.
     const isRepeated = this.#request?.appliedAt !== undefined && !this.#request.isCached;
     const isMisleading = isRepeated && error instanceof QueryError && !error.hasWritten;

@@ -123,7 +123,7 @@ it("QU-18 batches committed before a failure persist, and the error reports them
   );
   await expect(failing).rejects.toMatchObject({
     hasWritten: true,
-    message: expect.stringContaining("first 1 parts wrote is committed"),
+    message: expect.stringContaining("first batch wrote is committed"),
   });
   expect(await room.rows("MATCH (t:Thing) RETURN count(t)")).toEqual([[2]]);
 });
