@@ -53,7 +53,8 @@ export function basicAuthorization(user: string, password: string): string {
   return `Basic ${btoa(Array.from(bytes, (byte) => String.fromCharCode(byte)).join(""))}`;
 }
 
-const READ_TIMEOUT_MS = 10_000;
+/** For the requests that a node serves at once. */
+export const RESPONSE_TIMEOUT_MS = 10_000;
 
 /** The HTTP API of the node that served the page. Paths are relative, so a proxy may add a prefix. */
 export class Api {
@@ -66,7 +67,7 @@ export class Api {
   }
 
   async get<T>(path: string): Promise<T> {
-    const response = await this.send(path, { signal: AbortSignal.timeout(READ_TIMEOUT_MS) });
+    const response = await this.send(path, { signal: AbortSignal.timeout(RESPONSE_TIMEOUT_MS) });
     return response.json().catch(() => Promise.reject(unreachable(false)));
   }
 

@@ -1,5 +1,6 @@
-import { type Api, ApiError, problemOf, unreachable } from "./client.ts";
-import { findTagged, newRequestId, type QueryRequest } from "./query.ts";
+import { cancellable, findTagged } from "./cancellation.ts";
+import { type Api, ApiError, problemOf, RESPONSE_TIMEOUT_MS, unreachable } from "./client.ts";
+import { newRequestId, type QueryRequest, readRows } from "./query.ts";
 import { type QueryResult, ResultReader } from "./result-reader.ts";
 import { fromTyped, type Typed, toTypedMap } from "./typed-json.ts";
 import type { PlanStep } from "./types.ts";
@@ -56,11 +57,15 @@ export class ExplicitTransaction {
     this.#headers = { [AFFINITY]: affinity, accept: TYPED_JSON, "content-type": TYPED_JSON };
   }
 
-  static async begin(api: Api, bookmark: string | undefined): Promise<ExplicitTransaction> {
+  static async begin(
+    api: Api,
+    bookmark: string | undefined,
+    signal: AbortSignal,
+  ): Promise<ExplicitTransaction> {
     const body = JSON.stringify({ bookmarks: bookmark === undefined ? [] : [bookmark] });
     const tag = newRequestId();
     try {
-      const response = await api.send(`${BEGIN}?tag=${tag}`, { method: "POST", body });
+      const response = await api.send(`${BEGIN}?tag=${tag}`, { method: "POST", body, signal });
       const begun = await bodyOf<TransactionResponse>(response);
       return new ExplicitTransaction(api, begun, response.headers.get(AFFINITY) ?? "", tag);
     } catch (error) {
@@ -68,19 +73,35 @@ export class ExplicitTransaction {
     }
   }
 
+  /** What has become of its writes. */
+  get outcome(): ExplicitTransaction["state"] {
+    return this.state === "open" && this.hasEnded ? "rolled back" : this.state;
+  }
+
   /** @throws ApiError, also if `signal` aborts the statement */
   async run({ statement, parameters }: QueryRequest, signal: AbortSignal): Promise<QueryResult> {
     const request = { statement, parameters: toTypedMap(parameters), includeCounters: true };
-    const response = await this.#continue<StatementResponse>(request, signal);
+    const response = await this.#continue<StatementResponse>(request, signal).catch(
+      async (error: unknown) => {
+        // That error describes the typed JSON, which the user has not written. `/query` names the value.
+        if (problemOf(error).field === "parameters")
+          await readRows(this.#api, "RETURN 1", parameters).catch((own) =>
+            Promise.reject(notApplied(own)),
+          );
+        throw error;
+      },
+    );
     this.expires = response.transaction?.expires ?? this.expires;
     return resultOf(response);
   }
 
-  async commit(): Promise<void> {
+  async commit(cancellation: AbortSignal): Promise<void> {
     // "Not found" from a resent commit leaves the outcome unknown. From this request, it does not.
-    await this.#continue({}, null);
+    await this.#continue({}, cancellation);
     try {
-      const { bookmarks } = await this.#post<{ bookmarks: string[] }>("/commit", {}, null);
+      const { bookmarks } = await cancellable(this.#api, this.tag, cancellation, (connection) =>
+        this.#post<{ bookmarks: string[] }>("/commit", {}, connection),
+      );
       this.state = "committed";
       this.bookmark = bookmarks[0];
     } catch (error) {
@@ -94,9 +115,10 @@ export class ExplicitTransaction {
   /** @throws ApiError unless the node confirms that the transaction has ended */
   async rollback(): Promise<void> {
     const headers = { [AFFINITY]: this.#headers[AFFINITY]! };
+    const signal = AbortSignal.timeout(RESPONSE_TIMEOUT_MS);
     // With `keepalive`, the request outlives a page that is closing.
     await this.#api
-      .send(this.#path, { method: "DELETE", headers, keepalive: true })
+      .send(this.#path, { method: "DELETE", headers, keepalive: true, signal })
       .catch((error) => {
         const problem = problemOf(error);
         // The other request is one that this page has aborted, which ends the transaction too.
@@ -120,7 +142,7 @@ export class ExplicitTransaction {
     this.hasEnded ||= own === undefined && isComplete;
   }
 
-  async #continue<T>(request: object, signal: AbortSignal | null): Promise<T> {
+  async #continue<T>(request: object, signal: AbortSignal): Promise<T> {
     try {
       return await this.#post<T>("", request, signal);
     } catch (error) {
@@ -129,7 +151,7 @@ export class ExplicitTransaction {
     }
   }
 
-  async #post<T>(suffix: string, request: object, signal: AbortSignal | null): Promise<T> {
+  async #post<T>(suffix: string, request: object, signal: AbortSignal): Promise<T> {
     // A browser or proxy may resend a request, which must not run its statement twice.
     const headers = { ...this.#headers, "idempotency-key": newRequestId() };
     const init = { method: "POST", headers, body: JSON.stringify(request), signal };

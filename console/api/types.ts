@@ -37,6 +37,8 @@ export interface OwnHealth {
   readonly role: string;
   readonly healthy: boolean;
   readonly region: string | null;
+  /** Present with `cluster.primary_region`; null while the voters are not in one region. */
+  readonly primary_region?: string | null;
   readonly set_aside?: { readonly items: number };
 }
 
@@ -49,6 +51,7 @@ export interface Member {
   readonly lag: number | null;
   readonly lag_ms: number | null;
   readonly http: string | null;
+  readonly region?: string | null;
   readonly application?: MemberApplication;
   readonly files?: MemberFiles;
 }
@@ -57,8 +60,9 @@ export interface MemberFiles {
   readonly state: string;
   readonly count: number;
   readonly bytes: number;
-  readonly pending: number;
-  readonly lagMs: number;
+  /** Null while the leader is out of reach. */
+  readonly pending: number | null;
+  readonly lagMs: number | null;
   readonly setAside: readonly string[];
 }
 
@@ -83,6 +87,8 @@ export interface ClusterStatus {
   readonly cluster_id: string;
   readonly leader: { readonly id: string } | null;
   readonly members: readonly Member[];
+  /** The leader, or this node if the leader is out of reach. */
+  readonly as_seen_by: string;
   readonly commit_index: number;
   readonly term: number;
   readonly regions?: readonly RemoteRegion[];

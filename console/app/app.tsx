@@ -1,10 +1,12 @@
-import { useEffect, useState } from "preact/hooks";
+import { useEffect, useMemo, useState } from "preact/hooks";
 import { Api, problemOf } from "../api/client.ts";
 import type { Identity, Problem } from "../api/types.ts";
+import { useResource } from "../api/use-resource.ts";
 import { Failure, Loading } from "../ui/states.tsx";
 import { type Session, SessionContext } from "./session.ts";
 import { Shell } from "./shell.tsx";
 import { Brand, SignIn } from "./sign-in.tsx";
+import { useLeavingOrigin } from "./use-leaving-origin.ts";
 import { readStored, writeStored } from "./web-storage.ts";
 
 type State =
@@ -15,6 +17,24 @@ type State =
 
 /** The credentials last as long as the browser tab, so that a reload does not sign out. */
 const CREDENTIALS = "authorization";
+
+const IDENTITY_POLL_MS = 2_000;
+
+/** Follows the user's role, which an administrator may change at any time. */
+function SignedIn({
+  api,
+  identity: first,
+  onSignOut,
+}: Session & { onSignOut(problem?: Problem): void }) {
+  const load = () => api.get<Identity>("whoami");
+  const { data: identity = first, problem } = useResource("identity", load, IDENTITY_POLL_MS);
+  useEffect(() => {
+    if (problem?.code === "FORBIDDEN") onSignOut(problem);
+  }, [problem]);
+  const session = useMemo(() => ({ api, identity }), [api, identity.role]);
+  const shell = useMemo(() => <Shell onSignOut={() => onSignOut()} />, []);
+  return <SessionContext.Provider value={session}>{shell}</SessionContext.Provider>;
+}
 
 export function App() {
   const [state, setState] = useState<State>({ kind: "connecting" });
@@ -36,21 +56,10 @@ export function App() {
     });
   useEffect(() => void connect(), []);
   // Another member's page cannot remove this origin's credentials, so they end when the tab goes there.
-  useEffect(() => {
-    const onClick = ({ target }: Event) => {
-      if (((target as Element).closest("a")?.origin ?? origin) !== origin)
-        addEventListener("pagehide", () => signOut(), { once: true });
-    };
-    addEventListener("click", onClick);
-    return () => removeEventListener("click", onClick);
-  }, []);
+  useLeavingOrigin(() => signOut());
 
   if (state.kind === "signed in") {
-    return (
-      <SessionContext.Provider value={state.session}>
-        <Shell onSignOut={() => signOut()} />
-      </SessionContext.Provider>
-    );
+    return <SignedIn {...state.session} onSignOut={signOut} />;
   }
   return (
     <main class="gate">

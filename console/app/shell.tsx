@@ -5,6 +5,7 @@ import { problemOf } from "../api/client.ts";
 import type { Identity } from "../api/types.ts";
 import type { Resource } from "../api/use-resource.ts";
 import { ClusterView } from "../cluster/cluster-view.tsx";
+import { isHealthKnown } from "../cluster/knowledge.ts";
 import { ConflictsView } from "../conflicts/conflicts-view.tsx";
 import { QueryView } from "../query/query-view.tsx";
 import { capitalize, time } from "../ui/format.ts";
@@ -19,6 +20,9 @@ const VIEWS = ["query", "cluster", "activity", "conflicts"] as const;
 type View = (typeof VIEWS)[number];
 
 function viewsOf({ admin_listener }: Identity, node: NodeState | undefined): readonly View[] {
+  // With a primary region, all regions share one log.
+  if (node?.own.primary_region !== undefined)
+    return admin_listener ? ["cluster"] : VIEWS.filter((view) => view !== "conflicts");
   if (!admin_listener) return VIEWS;
   const hasConflicts = node?.own.mode === "ha_standby" || node?.own.mode === "multi_region";
   return hasConflicts ? ["cluster", "conflicts"] : ["cluster"];
@@ -47,7 +51,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
   const needsRead = <NeedsRole needed="read" held={identity.role} />;
   // One element for the whole session: a statement keeps running, and its result stays, behind the
   // other views, and a poll does not render a large result again.
-  const query = useMemo(() => (canRead ? <QueryView /> : needsRead), []);
+  const query = useMemo(() => (canRead ? <QueryView /> : needsRead), [canRead || identity.role]);
   const wasQueryShown = useRef(false);
   wasQueryShown.current ||= view === "query";
   return (
@@ -58,7 +62,7 @@ export function Shell({ onSignOut }: { onSignOut(): void }) {
         <ErrorBoundary>{wasQueryShown.current && query}</ErrorBoundary>
       </main>
       {view !== "query" && (
-        <main key={view}>
+        <main key={`${view} ${identity.role}`}>
           <ErrorBoundary>
             {view === "cluster" && <ClusterView node={node} />}
             {view === "activity" && (canRead ? <ActivityView /> : needsRead)}
@@ -124,7 +128,10 @@ function Header({ views, view, node: { data, problem }, onSignOut }: HeaderProps
 /** The page may connect only to its own node, so it links to the consoles of the others. */
 function Outage({ last, view }: { readonly last: NodeState | undefined; readonly view: View }) {
   const others = [...(last?.urls ?? [])].filter(([id]) => id !== last?.own.node_id).sort();
-  const wasHealthy = (id: string) => last?.status.members.find((one) => one.id === id)?.healthy;
+  const wasDown = (id: string) =>
+    last?.status.members.some(
+      (one) => one.id === id && !one.healthy && isHealthKnown(last.status, one),
+    );
   return (
     <div class="outage" role="alert">
       <Icon name="warning" />
@@ -135,7 +142,7 @@ function Outage({ last, view }: { readonly last: NodeState | undefined; readonly
       {others.map(([id, url]) => (
         <a key={id} class="button" href={`${url}/#${view}`}>
           Open {id}
-          {!wasHealthy(id) && <span class="muted">(was down)</span>}
+          {wasDown(id) && <span class="muted">(was down)</span>}
         </a>
       ))}
     </div>

@@ -3,6 +3,7 @@ import type { Resource } from "../api/use-resource.ts";
 import { Badge, Card, Facts } from "../ui/card.tsx";
 import { duration, number, time } from "../ui/format.ts";
 import { Loaded } from "../ui/states.tsx";
+import { unknownWithout } from "./knowledge.ts";
 
 const TONES = { archiving: "good", starting: "warn", passive: "warn", failing: "bad" } as const;
 
@@ -36,7 +37,7 @@ function BackupFacts({ diagnostics }: { readonly diagnostics: ClusterDiagnostics
         [
           "State",
           <Badge key="state" tone={TONES[state]}>
-            {state === "passive" ? "no member archives" : state}
+            {state === "passive" ? (unknownWithout(diagnostics) ?? "no member archives") : state}
           </Badge>,
         ],
         ["Age", ageMs === null ? "–" : duration(ageMs)],

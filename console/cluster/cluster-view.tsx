@@ -1,6 +1,6 @@
 import { useRef } from "preact/hooks";
 import type { Api } from "../api/client.ts";
-import type { ClusterDiagnostics, HistoryEvent } from "../api/types.ts";
+import type { ClusterDiagnostics } from "../api/types.ts";
 import { type Resource, useResource } from "../api/use-resource.ts";
 import { useSession } from "../app/session.ts";
 import type { NodeState } from "../app/use-node.ts";
@@ -9,6 +9,7 @@ import { Loaded, Loading } from "../ui/states.tsx";
 import { BackupCard } from "./backup-card.tsx";
 import { Figures } from "./figures.tsx";
 import { ProblemNotices } from "./problem-notices.tsx";
+import { RegionFailover } from "./region-failover.tsx";
 import { Timeline } from "./timeline.tsx";
 import { Topology } from "./topology.tsx";
 import { VerificationCard } from "./verification-card.tsx";
@@ -17,16 +18,18 @@ const DIAGNOSTICS_POLL_MS = 2_000;
 
 /**
  * Polls the members' diagnostics. A member that stops responding keeps its last history, which
- * explains the failover that follows.
+ * explains the failover that follows, and its last verification.
  */
 function useDiagnostics(api: Api): Resource<ClusterDiagnostics> {
-  const histories = useRef(new Map<string, readonly HistoryEvent[]>());
+  const last = useRef<ClusterDiagnostics>({});
   const load = async () => {
     const members = Object.entries(await api.get<ClusterDiagnostics>("admin/accounts"));
-    for (const [id, { failovers }] of members) if (failovers) histories.current.set(id, failovers);
-    return Object.fromEntries(
-      members.map(([id, one]) => [id, { ...one, failovers: histories.current.get(id) ?? [] }]),
-    );
+    const withPast = members.map(([id, one]) => {
+      const { failovers = [], verification } = last.current[id] ?? {};
+      return [id, { failovers, ...(verification && { verification }), ...one }] as const;
+    });
+    last.current = Object.fromEntries(withPast);
+    return last.current;
   };
   return useResource("diagnostics", load, DIAGNOSTICS_POLL_MS);
 }
@@ -55,6 +58,7 @@ export function ClusterView({ node }: { readonly node: Resource<NodeState> }) {
     <div class={problem ? "page stale" : "page"} inert={isDown}>
       {problem && !isDown && <Loaded resource={node}>{() => null}</Loaded>}
       <ProblemNotices node={data} />
+      <RegionFailover node={data} />
       <Figures node={data} diagnostics={diagnostics.data} />
       <Topology node={data} diagnostics={diagnostics.data} />
       <div class="columns">

@@ -2,6 +2,7 @@ import type { ComponentChildren } from "preact";
 import type { ClusterDiagnostics } from "../api/types.ts";
 import type { NodeState } from "../app/use-node.ts";
 import { count, duration, number } from "../ui/format.ts";
+import { isHealthKnown } from "./knowledge.ts";
 import { recentMinutes } from "./latency.ts";
 
 export interface ClusterProps {
@@ -11,6 +12,7 @@ export interface ClusterProps {
 
 export function Figures({ node: { status, rate, atMs }, diagnostics = {} }: ClusterProps) {
   const healthy = status.members.filter((member) => member.healthy).length;
+  const unknown = status.members.filter((member) => !isHealthKnown(status, member)).length;
   const problems = status.problems.filter(({ severity }) => severity !== "warning").length;
   // The browser's clock may differ from the members'.
   const nowMs = Object.values(diagnostics).find(({ at }) => at !== undefined)?.at ?? atMs;
@@ -31,12 +33,12 @@ export function Figures({ node: { status, rate, atMs }, diagnostics = {} }: Clus
     <div class="figures">
       <Figure
         title="Leader"
-        value={status.leader?.id ?? "None"}
-        note={status.leader ? `term ${number(status.term)}` : "writes are blocked"}
+        value={status.leader?.id ?? "Unknown"}
+        note={status.leader ? `term ${number(status.term)}` : "writes are blocked on this member"}
         isBad={status.leader === null}
       >
         <p class="muted">
-          {healthy} of {status.members.length} healthy ·{" "}
+          {healthy} of {status.members.length} healthy{unknown > 0 && `, ${unknown} unknown`} ·{" "}
           {problems > 0 ? count(problems, "problem") : `index ${number(status.commit_index)}`}
         </p>
       </Figure>

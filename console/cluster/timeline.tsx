@@ -14,6 +14,7 @@ const WORDING: Readonly<Record<string, readonly [Tone, string]>> = {
   primary_ready: ["good", "accepts writes"],
   leader_changed: ["plain", "saw a new leader"],
   founded: ["plain", "bootstrapped"],
+  moved_leadership: ["warn", "moved the leadership:"],
   stopping: ["warn", "stopped"],
   node_failed: ["bad", "failed"],
   lease_lost: ["bad", "lost its lease"],

@@ -7,6 +7,7 @@ import { useConfirm } from "../ui/confirm.tsx";
 import { count, duration, number } from "../ui/format.ts";
 import { ApplicationBadge } from "./application-badge.tsx";
 import type { ClusterProps } from "./figures.tsx";
+import { isHealthKnown } from "./knowledge.ts";
 import { type Transfer, TransferOutcome, transferring } from "./transfer.tsx";
 
 const MODES = {
@@ -42,10 +43,14 @@ function linkText({ id, healthy, lag, lag_ms }: Member, { diagnostics }: Cluster
 }
 
 function fileFacts({ state, count: files, bytes, pending, lagMs, setAside }: MemberFiles) {
-  const lag = pending === 0 ? "none" : `${count(pending, "file")}, ${duration(lagMs)}`;
+  const lag = () => {
+    if (pending === null || lagMs === null) return "unknown";
+    if (state === "waiting") return "not compared yet";
+    return pending === 0 ? "none" : `${count(pending, "file")}, ${duration(lagMs)}`;
+  };
   return [
     ["Files", `${number(files)}, ${bytesText(bytes)}`],
-    ["File lag", state === "waiting" ? "not compared yet" : lag],
+    ["File lag", lag()],
     ...(setAside.length === 0 ? [] : [["Set aside", count(setAside.length, "set")] as const]),
   ] as const;
 }
@@ -65,6 +70,7 @@ export function Topology(props: ClusterProps) {
     MODES[own.mode],
     `cluster ${status.cluster_id}`,
     own.region && `region ${own.region}`,
+    own.primary_region && `primary region ${own.primary_region}`,
     status.application && `the application ${status.application.summary}`,
   ];
   return (
@@ -73,7 +79,7 @@ export function Topology(props: ClusterProps) {
         {leader ? (
           <MemberBox {...props} member={leader} onLead={onLead} />
         ) : (
-          <div class="member vacant">No leader</div>
+          <div class="member vacant">No known leader</div>
         )}
         <ul>
           {others.map((member) => (
@@ -87,7 +93,7 @@ export function Topology(props: ClusterProps) {
           ))}
         </ul>
       </div>
-      {transfer && <TransferOutcome {...transfer} status={status} />}
+      {transfer && <TransferOutcome key={transfer.term} {...transfer} status={status} />}
       {dialog}
     </Card>
   );
@@ -105,19 +111,22 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, onLead }:
   const reason = health?.reason || application?.cause || application?.problem;
   const isLeader = id === status.leader?.id;
   const term = isLeader ? status.term : health?.term;
+  const isKnown = isHealthKnown(status, member);
+  const tone = healthy ? "good" : isKnown ? "bad" : "plain";
   const canLead = !isLeader && healthy && status.leader !== null && role !== "learner";
   return (
     <article class={isLeader ? "member leader" : "member"} aria-label={`Member ${id}`}>
       <header>
-        <span class={`dot ${healthy ? "good" : "bad"}`} />
+        <span class={`dot ${tone}`} />
         <h3 title={id}>{id}</h3>
-        <Badge tone={isLeader ? "accent" : healthy ? "plain" : "bad"}>
-          {healthy || isLeader ? role.replace("_", " ") : "unhealthy"}
+        <Badge tone={isLeader ? "accent" : tone === "bad" ? "bad" : "plain"}>
+          {healthy || isLeader ? role.replace("_", " ") : isKnown ? "unhealthy" : "unknown"}
         </Badge>
       </header>
       <Facts
         facts={[
-          ["State", health?.state ?? memberState(member)],
+          ["State", health?.state ?? (isKnown ? memberState(member) : "unknown")],
+          ...(member.region ? [["Region", member.region] as const] : []),
           ["Term", term === undefined ? "–" : number(term)],
           ["Log index", stored === null ? "–" : number(stored)],
           ...(application
@@ -131,7 +140,7 @@ function MemberBox({ member, node: { own, status, urls }, diagnostics, onLead }:
         {id === own.node_id ? (
           <span class="muted">This node</span>
         ) : (
-          (healthy || health) &&
+          (healthy || health || !isKnown) &&
           urls.has(id) && <a href={`${urls.get(id)}/#cluster`}>Open console</a>
         )}
         {canLead && hasRole(identity, "admin") && (

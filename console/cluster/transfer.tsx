@@ -1,4 +1,5 @@
-import type { Api } from "../api/client.ts";
+import { useRef } from "preact/hooks";
+import { type Api, ApiError, problemOf } from "../api/client.ts";
 import type { ClusterStatus, Member } from "../api/types.ts";
 import type { Confirmation } from "../ui/confirm.tsx";
 import { Notice } from "../ui/states.tsx";
@@ -42,7 +43,12 @@ export function transferring(
     verb: "Transfer leadership",
     isDestructive: Boolean(obstacle),
     action: async () => {
-      await api.post("admin/cluster/transfer-leadership", { target });
+      await api.post("admin/cluster/transfer-leadership", { target }).catch((error: unknown) => {
+        // The title of the error's code may describe the node that responds, and not the target.
+        const problem = problemOf(error);
+        if (problem.outcome !== "not_applied") throw error;
+        throw new ApiError({ ...problem, title: "The leadership was not transferred" });
+      });
       onAccepted({ target, term: status.term });
     },
   };
@@ -55,8 +61,10 @@ export function TransferOutcome({
   status,
 }: Transfer & { readonly status: ClusterStatus }) {
   const { leader, application } = status;
-  if (leader === null || status.term <= term)
-    return <Notice tone="info">Waiting for {target} to take over.</Notice>;
+  const isFinished = useRef(false);
+  isFinished.current ||= leader !== null && status.term > term;
+  if (!isFinished.current) return <Notice tone="info">Waiting for {target} to take over.</Notice>;
+  if (leader === null) return null;
   const isLeader = leader.id === target;
   const leads = isLeader
     ? `${target} is leader.`

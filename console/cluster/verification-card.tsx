@@ -5,6 +5,7 @@ import { Badge, Card, Facts } from "../ui/card.tsx";
 import { useConfirm } from "../ui/confirm.tsx";
 import { number, time } from "../ui/format.ts";
 import { Loaded } from "../ui/states.tsx";
+import { unknownWithout } from "./knowledge.ts";
 
 /** The response of `GET /admin/verify`. */
 interface FullCheck {
@@ -51,7 +52,7 @@ export function VerificationCard({ diagnostics, isStandalone }: VerificationProp
         {(data) => (
           <Facts
             facts={[
-              ...(isStandalone ? [] : roundFacts(lastRound(data))),
+              ...(isStandalone ? [] : roundFacts(data)),
               ["Full check", checkText(check.data)],
             ]}
           />
@@ -69,8 +70,11 @@ function lastRound(diagnostics: ClusterDiagnostics): VerificationRound | undefin
     .at(-1);
 }
 
-function roundFacts(round: VerificationRound | undefined) {
-  if (round === undefined) return [["Replicas", "not compared yet"]] as const;
+function roundFacts(diagnostics: ClusterDiagnostics) {
+  const round = lastRound(diagnostics);
+  // Only the member that led a round reports it.
+  if (round === undefined)
+    return [["Replicas", unknownWithout(diagnostics) ?? "not compared yet"]] as const;
   const { result, at, index, nodes } = round;
   return [
     [

@@ -1,6 +1,6 @@
 import { Badge } from "../ui/card.tsx";
 import { time } from "../ui/format.ts";
-import { isMap } from "../values/entities.ts";
+import { isMap, plainKey } from "../values/entities.ts";
 import { type Conflict, isReport, propertyOf, type Write } from "./conflict.ts";
 import { EntityLink } from "./entity-link.tsx";
 import { CURRENT_DATA, keeping, OTHER_VALUE, type Resolution } from "./resolutions.tsx";
@@ -23,6 +23,18 @@ function contentOf(conflict: Conflict, { value }: Pick<Write, "value">): Version
   return fields?.size ? fields : new Map([[property ?? conflict.field, value]]);
 }
 
+/** Marks the fields of a listed entity that the deleting region wrote last. */
+function remarksOf({ value }: Write): ReadonlyMap<string, string> {
+  const remarks = new Map<string, string>();
+  for (const [field, region] of Object.entries(Object(value).writtenBy ?? {})) {
+    const [, kind, name = ""] = /^(\w+):(.*)/s.exec(field) ?? [];
+    const key = kind === "label" ? "<labels>" : plainKey(name);
+    const remark = `${kind === "label" ? `${name} ` : ""}written by ${region}`;
+    remarks.set(key, remarks.has(key) ? `${remarks.get(key)}, ${remark}` : remark);
+  }
+  return remarks;
+}
+
 function badgeOf(conflict: Conflict, write: Write) {
   const { winner, current, endedBy } = conflict;
   if (isReport(conflict) || !(conflict.kind in KINDS)) return null;
@@ -34,16 +46,17 @@ function badgeOf(conflict: Conflict, write: Write) {
 
 interface ItemProps {
   readonly conflict: Conflict;
-  /** The other conflicts that keeping a version may also end. */
   readonly listed: readonly Conflict[];
+  /** A resolution ends only its own conflict. */
+  readonly isExplicit: boolean;
   onResolve(how: Resolution): void;
 }
 
-export function ConflictItem({ conflict, listed, onResolve }: ItemProps) {
+export function ConflictItem({ conflict, listed, isExplicit, onResolve }: ItemProps) {
   const { id, key, field, kind, winner, entity, other, endedBy } = conflict;
   // A violated constraint has no version to keep: it ends with a change of the data or the schema.
   const isResolvable = endedBy === undefined && kind in KINDS;
-  const keep = (write: Write) => onResolve(keeping(conflict, write, listed));
+  const keep = (write: Write) => onResolve(keeping(conflict, write, listed, isExplicit));
   return (
     <article class="item" aria-label={id}>
       <header>
@@ -96,6 +109,7 @@ function versionsOf(conflict: Conflict, onKeep: false | ((write: Write) => void)
       </>
     ),
     note: timeOf(write),
+    remarks: propertyOf(conflict) === undefined ? remarksOf(write) : undefined,
     content:
       isReport(conflict) && write.value === undefined
         ? "Also changed it"

@@ -14,7 +14,7 @@ export function ConflictsView({ node }: { readonly node: Resource<NodeState> }) 
     return <NeedsRole needed="admin" held={identity.role} />;
   return (
     <div class="page">
-      {mode === "multi_region" && <RegionConflicts />}
+      {mode === "multi_region" && <RegionConflicts node={node.data!} />}
       {mode === "ha_standby" && <Salvage node={node.data!} />}
       {!hasConflicts && (
         <Card title="Conflicts">

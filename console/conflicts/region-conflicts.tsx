@@ -1,6 +1,7 @@
 import { useLayoutEffect, useState } from "preact/hooks";
 import { useResource } from "../api/use-resource.ts";
 import { useSession } from "../app/session.ts";
+import type { NodeState } from "../app/use-node.ts";
 import { Card } from "../ui/card.tsx";
 import { useConfirm } from "../ui/confirm.tsx";
 import { Pager, useCursor } from "../ui/pager.tsx";
@@ -21,11 +22,20 @@ interface ConflictPage {
   readonly explicit?: true;
 }
 
-export function RegionConflicts() {
+/** The states in which a region's writes arrive, or are not expected. */
+const SETTLED_STATES = ["streaming", "waiting", "given_up"];
+
+export function RegionConflicts({ node: { status } }: { readonly node: NodeState }) {
+  const absent = status.regions?.filter(({ state }) => !SETTLED_STATES.includes(state)) ?? [];
   const [tab, setTab] = useState<keyof typeof STATES>("Open");
   const tabs = <Tabs label="State" names={["Open", "Resolved"]} selected={tab} onSelect={setTab} />;
   return (
     <Card title="Conflicts between regions" actions={tabs}>
+      {absent.map(({ region }) => (
+        <Notice key={region} tone="warn">
+          {`Region ${region} is not in contact. Conflicts with its latest writes appear when they arrive.`}
+        </Notice>
+      ))}
       <ConflictList key={tab} state={STATES[tab]} />
     </Card>
   );
@@ -96,7 +106,8 @@ function ConflictList({ state }: { readonly state: "open" | "ended" }) {
               <ConflictItem
                 key={conflict.id}
                 conflict={conflict}
-                listed={explicit ? [] : conflicts}
+                listed={conflicts}
+                isExplicit={explicit === true}
                 onResolve={(how) => onResolve(conflict, how)}
               />
             ))}

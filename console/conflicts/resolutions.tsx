@@ -1,10 +1,9 @@
 import type { ComponentChildren } from "preact";
-import { relatedConflicts } from "../../pkg/base/related-conflicts.ts";
 import { ApiError } from "../api/client.ts";
 import type { Json } from "../api/types.ts";
 import { parseExactJson } from "../values/exact-json.ts";
-import { literal } from "../values/literal.ts";
-import { type Conflict, isReport, propertyOf, type Write } from "./conflict.ts";
+import { type Conflict, isReport, type Write } from "./conflict.ts";
+import { effectsOf } from "./effects.ts";
 
 export interface Resolution {
   readonly title: string;
@@ -13,29 +12,17 @@ export interface Resolution {
   choice(form: FormData): object;
 }
 
-function effectOf(conflict: Conflict, { value }: Write): string {
-  const { key, field, kind } = conflict;
-  if (isReport(conflict)) return `${field}: marked as reviewed; nothing is undone`;
-  if (kind === "value" || kind === "increment")
-    return `${propertyOf(conflict) ?? field}: ${value === undefined ? "(removed)" : literal(value)}`;
-  const subject = key.startsWith("n:") ? "The node, with its relationships," : "It";
-  if (value === undefined) return `${subject} is deleted`;
-  const ends =
-    kind === "edge_end" ? "\nIts deleted nodes are restored, with their relationships" : "";
-  return `${subject} is kept: ${literal(value)}${ends}`;
-}
-
-/** @param open - the listed conflicts that a resolution may cover; an entity's are on one page */
-export function keeping(conflict: Conflict, write: Write, open: readonly Conflict[]): Resolution {
-  const { origin, seq, value } = write;
-  const { key, field, kind } = conflict;
-  const written = kind === "edge_end" ? `n:${field.slice("end:".length)}` : key;
-  const isDeletion = value === undefined && (kind === "update_delete" || kind === "edge_end");
-  const own = open.filter((one) => one.key === written && !isDeletion);
-  const changes = [[conflict, write] as const, ...relatedConflicts(conflict, origin, own)];
+/** @param listed - the open conflicts; an entity's are on one page */
+export function keeping(
+  conflict: Conflict,
+  write: Write,
+  listed: readonly Conflict[],
+  isExplicit: boolean,
+): Resolution {
+  const { origin, seq } = write;
   return {
     title: isReport(conflict) ? "Mark as reviewed?" : `Keep the version of ${origin}?`,
-    body: <pre class="quote">{changes.map((change) => effectOf(...change)).join("\n")}</pre>,
+    body: <pre class="quote">{effectsOf(conflict, write, listed, isExplicit).join("\n")}</pre>,
     choice: () => (write === conflict.winner ? { keep: "winner" } : { keep: "loser", origin, seq }),
   };
 }

@@ -25,11 +25,9 @@ interface ReplayReport {
   readonly applied: number;
   readonly known: number;
   readonly refused_count: number;
-  readonly refused: readonly { readonly index: number; readonly message: string }[];
 }
 
 const POLL_MS = 2_000;
-const REFUSALS_MAX = 20;
 
 /** The writes that only this node had when it lost the primary role. */
 export function Salvage({ node: { own, urls } }: { readonly node: NodeState }) {
@@ -154,18 +152,10 @@ function ReviewNotice({ id, recovery }: SalvageFile) {
   );
 }
 
-function Report({ applied, known, refused, refused_count }: ReplayReport) {
+function Report({ applied, known, refused_count }: ReplayReport) {
   return (
     <Notice tone={refused_count === 0 ? "good" : "warn"}>
       <strong>{`${number(applied)} applied, ${number(known)} already there, ${number(refused_count)} refused`}</strong>
-      {refused.slice(0, REFUSALS_MAX).map(({ index, message }) => (
-        <p key={index}>
-          Entry {number(index)}: {message}
-        </p>
-      ))}
-      {refused_count > REFUSALS_MAX && (
-        <p>{count(refused_count - REFUSALS_MAX, "more refusal")} not shown</p>
-      )}
     </Notice>
   );
 }

@@ -5,7 +5,7 @@ import { useSession } from "../app/session.ts";
 import { Badge } from "../ui/card.tsx";
 import { count, number } from "../ui/format.ts";
 import { Pager, useCursor } from "../ui/pager.tsx";
-import { Loaded } from "../ui/states.tsx";
+import { Loaded, Notice } from "../ui/states.tsx";
 import { isList, isMap } from "../values/entities.ts";
 import { fieldsOf, type Version, Versions } from "./versions.tsx";
 
@@ -20,7 +20,16 @@ interface Entry {
   readonly rejected?: boolean;
 }
 
+interface Page {
+  readonly entries: readonly Entry[];
+  readonly after: number | null;
+  /** Of the last replay, for the whole file. */
+  readonly refused_count: number;
+  readonly refused: readonly { readonly index: number; readonly message: string }[];
+}
+
 const PAGE_WRITES = 10;
+const REFUSALS_MAX = 20;
 const OPERATIONS_MAX = 5;
 const ENTITY_WRITE = /^(put|patch|delete|increment)_(node|edge)$/;
 
@@ -28,20 +37,34 @@ export function SalvagedWrites({ path }: { readonly path: string }) {
   const { api } = useSession();
   const cursor = useCursor();
   const pagePath = `${path}?limit=${PAGE_WRITES}${cursor.parameter}`;
-  const page = useResource(pagePath, () =>
-    api.get<{ entries: readonly Entry[]; after: number | null }>(pagePath),
-  );
+  const page = useResource(pagePath, () => api.get<Page>(pagePath));
   return (
     <Loaded resource={page}>
-      {({ entries, after }) => (
+      {(data) => (
         <>
-          {entries.map((entry) => (
+          {data.refused_count > 0 && <Refusals {...data} />}
+          {data.entries.map((entry) => (
             <Write key={entry.index} {...entry} />
           ))}
-          <Pager {...cursor.pager(after)} />
+          <Pager {...cursor.pager(data.after)} />
         </>
       )}
     </Loaded>
+  );
+}
+
+function Refusals({ refused, refused_count }: Page) {
+  const shown = refused.slice(0, REFUSALS_MAX);
+  return (
+    <Notice tone="warn">
+      <strong>The last replay refused {count(refused_count, "write")}</strong>
+      {shown.map(({ index, message }) => (
+        <p key={index}>{`Entry ${number(index)}: ${message}`}</p>
+      ))}
+      {refused_count > shown.length && (
+        <p>{count(refused_count - shown.length, "more refusal")} not shown</p>
+      )}
+    </Notice>
   );
 }
 

@@ -1,14 +1,18 @@
 import type { ComponentChildren } from "preact";
+import { useState } from "preact/hooks";
 import type { Json, JsonMap } from "../api/types.ts";
 import { count } from "../ui/format.ts";
 import { isMap, plainKey } from "../values/entities.ts";
 import { literal } from "../values/literal.ts";
+import { ComparedValue } from "./compared-value.tsx";
 
 export interface Version {
   readonly title: ComponentChildren;
   readonly note?: string | undefined;
   /** The fields by name, or a sentence if there are none, such as "Deleted". */
   readonly content: ReadonlyMap<string, Json> | string;
+  /** By the name of a field. */
+  readonly remarks?: ReadonlyMap<string, string> | undefined;
   readonly action?: ComponentChildren;
 }
 
@@ -33,14 +37,14 @@ export function fieldsOf(entity: JsonMap): Map<string, Json> {
 
 /** Versions side by side. A field is highlighted if another version has a different value for it. */
 export function Versions({ versions }: { readonly versions: readonly Version[] }) {
-  const differs = (name: string, value: Json) =>
-    versions.some(
-      ({ content }) =>
-        typeof content !== "string" && JSON.stringify(content.get(name)) !== JSON.stringify(value),
-    );
+  const textsOf = (name: string) =>
+    versions.flatMap(({ content }) => {
+      if (typeof content === "string") return [];
+      return content.has(name) ? literal(content.get(name)!, Infinity) : "";
+    });
   return (
     <div class="versions">
-      {versions.map(({ title, note, content, action }, at) => (
+      {versions.map(({ title, note, content, remarks, action }, at) => (
         <div key={at} class="version">
           <header>
             <b>{title}</b>
@@ -50,20 +54,45 @@ export function Versions({ versions }: { readonly versions: readonly Version[] }
           {typeof content === "string" ? (
             <p class="muted">{content}</p>
           ) : (
-            <dl>
-              {[...content].slice(0, FIELDS_MAX).map(([name, value]) => (
-                <div key={name} class={differs(name, value) ? "differs" : undefined}>
-                  <dt>{name}</dt>
-                  <dd>{literal(value)}</dd>
-                </div>
-              ))}
-              {content.size > FIELDS_MAX && (
-                <div class="muted">{count(content.size - FIELDS_MAX, "more field")}</div>
-              )}
-            </dl>
+            <Fields fields={content} remarks={remarks} textsOf={textsOf} />
           )}
         </div>
       ))}
     </div>
+  );
+}
+
+interface FieldsProps extends Pick<Version, "remarks"> {
+  readonly fields: ReadonlyMap<string, Json>;
+  /** The field's value in each version. */
+  textsOf(name: string): readonly string[];
+}
+
+function Fields({ fields, remarks, textsOf }: FieldsProps) {
+  const [showsAll, setShowsAll] = useState(false);
+  const all = [...fields].map(([name, value]) => {
+    const [text, others] = [literal(value, Infinity), textsOf(name)];
+    return { name, text, others, differs: others.some((other) => other !== text) };
+  });
+  // The limit must not hide the difference.
+  const first = all.toSorted((a, b) => Number(b.differs) - Number(a.differs)).slice(0, FIELDS_MAX);
+  const shown = showsAll ? all : all.filter((field) => first.includes(field));
+  return (
+    <dl>
+      {shown.map(({ name, text, others, differs }) => (
+        <div key={name} class={differs ? "differs" : undefined}>
+          <dt>{name}</dt>
+          <dd>
+            <ComparedValue text={text} others={others} />
+            {remarks?.has(name) && <span class="muted">{` (${remarks.get(name)})`}</span>}
+          </dd>
+        </div>
+      ))}
+      {shown.length < all.length && (
+        <button type="button" class="small quiet" onClick={() => setShowsAll(true)}>
+          Show {count(all.length - shown.length, "more field")}
+        </button>
+      )}
+    </dl>
   );
 }

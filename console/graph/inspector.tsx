@@ -73,6 +73,13 @@ export function Inspector(props: InspectorProps) {
   );
 }
 
+/** The degree is read outside an open transaction, and later than the result. */
+function drawnText(drawn: number, degree: number | undefined): string {
+  if (degree === undefined) return `${number(drawn)} drawn`;
+  if (degree < drawn) return `${number(drawn)} drawn; the committed data has ${number(degree)}`;
+  return `${number(drawn)} of ${number(degree)} drawn`;
+}
+
 function Relationships({
   node,
   layout,
@@ -88,9 +95,7 @@ function Relationships({
     <>
       <h3>Relationships</h3>
       <p class="muted" role="status">
-        {degree === undefined
-          ? `${number(edges.length)} drawn`
-          : `${number(edges.length)} of ${number(degree)} drawn`}
+        {drawnText(edges.length, degree)}
         {hasMore &&
           layout.isFull &&
           `. The drawing holds at most ${number(NODES_MAX)} nodes and ${number(EDGES_MAX)} relationships.`}

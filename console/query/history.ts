@@ -1,11 +1,11 @@
 import { useState } from "preact/hooks";
 import { readStoredList, writeStored } from "../app/web-storage.ts";
-import { historyEntryOf } from "../script/passwords.ts";
+import { historyAfter, mayContainPassword } from "../script/passwords.ts";
 
 const ENTRIES_MAX = 50;
 const CHARS_MAX = 20_000;
 
-/** A user's recent statements in this browser, newest first, without parameters and passwords. */
+/** A user's recent statements in this browser, newest first, without passwords. */
 export function useHistory(user: string) {
   const key = `history.${user}`;
   const read = () => readStoredList(key).filter((one) => typeof one === "string");
@@ -15,15 +15,14 @@ export function useHistory(user: string) {
   };
   // Earlier versions recognized fewer passwords, so their entries are checked again.
   const [statements, setStatements] = useState(() =>
-    store(read().filter((old) => historyEntryOf(old) === old)),
+    store(read().filter((old) => !mayContainPassword(old))),
   );
   return {
     statements,
     clear: () => setStatements(store([])),
     add(script: string): void {
-      const entry = script.length > CHARS_MAX ? undefined : historyEntryOf(script);
-      if (entry === undefined) return;
-      setStatements(store([entry, ...read().filter((old) => old !== entry)].slice(0, ENTRIES_MAX)));
+      const entries = historyAfter(script, read()).filter(({ length }) => length <= CHARS_MAX);
+      setStatements(store(entries.slice(0, ENTRIES_MAX)));
     },
   };
 }

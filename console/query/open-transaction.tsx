@@ -1,10 +1,7 @@
 import type { ExplicitTransaction } from "../api/transaction.ts";
-import { useResource } from "../api/use-resource.ts";
 import { time } from "../ui/format.ts";
 import { Icon } from "../ui/icon.tsx";
 import type { Workbench } from "./use-workbench.ts";
-
-const POLL_MS = 2_000;
 
 interface Props {
   readonly transaction: ExplicitTransaction;
@@ -12,7 +9,6 @@ interface Props {
 }
 
 export function OpenTransaction({ transaction, workbench: { execution, endTransaction } }: Props) {
-  useResource(transaction.tag, () => transaction.check(), POLL_MS);
   const isRunning = execution.state?.isRunning === true;
   // A commit in flight leaves the listing too.
   const hasEnded = transaction.hasEnded && !isRunning;

@@ -21,7 +21,7 @@ export function QueryView() {
   // Typing parameters must not render a large result again.
   const result = useMemo(
     () => state?.isRunning === false && <ScriptPanel key={state.startedMs} run={state.run} />,
-    [state],
+    [state, transaction?.outcome],
   );
   return (
     <div class="workbench">
@@ -84,7 +84,7 @@ function Toolbar({ workbench }: { readonly workbench: Workbench }) {
         onClick={parameters.toggle}
       >
         Parameters
-        {parameters.count > 0 && <Badge tone="accent">{parameters.count}</Badge>}
+        {parameters.names.length > 0 && <Badge tone="accent">{parameters.names.length}</Badge>}
       </button>
       <SaveButton workbench={workbench} />
       <span class="grow" />

@@ -2,10 +2,11 @@ import { useMemo, useState } from "preact/hooks";
 import { keptRowCount, type QueryResult } from "../api/result-reader.ts";
 import { DownloadButtons } from "../download/download-buttons.tsx";
 import { GraphPanel } from "../graph/graph-panel.tsx";
+import { failureOutcome, wasStopped } from "../script/outcome.ts";
 import type { Step } from "../script/script-run.ts";
 import { capitalize, count, duration, number } from "../ui/format.ts";
 import { Pager } from "../ui/pager.tsx";
-import { Empty, Failure, Notice, OUTCOMES } from "../ui/states.tsx";
+import { Empty, Failure, Notice } from "../ui/states.tsx";
 import { Tabs } from "../ui/tabs.tsx";
 import { entitiesIn } from "../values/entities.ts";
 import { changesOf } from "./changes.ts";
@@ -18,8 +19,8 @@ const NOTICES_MAX = 3;
 
 interface ResultProps {
   readonly step: Step;
-  readonly wasCancelled: boolean;
-  readonly isInScript: boolean;
+  /** All steps of its run. */
+  readonly steps: readonly Step[];
 }
 
 export function ResultPanel(props: ResultProps) {
@@ -54,6 +55,9 @@ export function ResultPanel(props: ResultProps) {
         {rows.length > 0 && <DownloadButtons result={result} />}
       </header>
       {failure}
+      {props.step.isCancelled && !failure && (
+        <Notice tone="warn">The statement completed before Cancel could stop it.</Notice>
+      )}
       <Warnings result={result} />
       {graph.nodes.length > 0 && (
         <GraphPanel
@@ -73,23 +77,18 @@ export function ResultPanel(props: ResultProps) {
 
 function titleOf({ result, transaction }: Step): string {
   if (changesOf(result.summary).length === 0) return result.rowCount > 0 ? "Completed" : "No rows";
-  const state = transaction?.state ?? "committed";
+  const state = transaction?.outcome ?? "committed";
   return state === "open" ? "Not committed yet" : capitalize(state);
 }
 
-function QueryFailure({ step, wasCancelled, isInScript }: ResultProps) {
+function QueryFailure({ step, steps }: ResultProps) {
   const problem = step.result.problem!;
-  let outcome = OUTCOMES[problem.outcome];
-  if (step.transaction?.state === "rolled back") outcome = "The transaction was rolled back.";
-  else if (step.transaction?.state === "abandoned")
-    outcome =
-      "The transaction will not commit. The node may hold its locks until its idle timeout.";
-  else if (problem.outcome === "not_applied" && isInScript)
-    outcome = "This statement changed nothing. The earlier ones were not undone.";
-  if (wasCancelled) {
+  const outcome = failureOutcome(steps);
+  if (wasStopped(step)) {
     return (
       <Notice tone="warn">
         <strong>Cancelled.</strong> {outcome}
+        {problem.outcome === "partial" && <p>{problem.detail}</p>}
       </Notice>
     );
   }

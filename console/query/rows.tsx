@@ -45,10 +45,19 @@ export function RowsTable({ columns, rows, first }: RowsProps & { readonly first
   );
 }
 
+const block = (open: string, items: readonly string[], close: string): string =>
+  `${open}\n  ${items.join(",\n").replaceAll("\n", "\n  ")}\n${close}`;
+
 /** The rows in the API's `exact` format, whose type tags keep 64-bit integers and dates intact. */
 export function RowsJson({ columns, rows }: RowsProps) {
-  const records = rows.map((row) => Object.fromEntries(columns.map((name, at) => [name, row[at]])));
-  const text = exactJsonText(records as Json, 2);
+  // An object would move the columns with numeric names to the front.
+  const member = (value: Json, at: number) =>
+    `${JSON.stringify(columns[at])}: ${exactJsonText(value, 2)}`;
+  const text = block(
+    "[",
+    rows.map((row) => block("{", row.map(member), "}")),
+    "]",
+  );
   return (
     <>
       {text.length > JSON_CHARS_MAX && (

@@ -1,6 +1,10 @@
-/** A small graph of Norse mythology, offered for an empty database. */
-export const SAMPLE_GRAPH = `CREATE (tree:Place {name: 'Yggdrasil', kind: 'ash tree'}),
-  (well:Place {name: 'Well of Urd', kind: 'well'}), (asgard:Place {name: 'Asgard', kind: 'realm'}),
+/**
+ * A small graph of Norse mythology, offered for an empty database. Another tab may have loaded it
+ * since, or be loading it: MERGE makes the two wait for each other.
+ */
+export const SAMPLE_GRAPH = `MERGE (tree:Place {name: 'Yggdrasil', kind: 'ash tree'})
+WITH tree WHERE NOT EXISTS { (tree)--() }
+CREATE (well:Place {name: 'Well of Urd', kind: 'well'}), (asgard:Place {name: 'Asgard', kind: 'realm'}),
   (midgard:Place {name: 'Midgard', kind: 'realm'}), (jotunheim:Place {name: 'Jotunheim', kind: 'realm'}),
   (urd:Norn {name: 'Urd', domain: 'past'}), (verdandi:Norn {name: 'Verdandi', domain: 'present'}),
   (skuld:Norn {name: 'Skuld', domain: 'future'}),

@@ -1,6 +1,7 @@
 import { useState } from "preact/hooks";
+import { useSession } from "../app/session.ts";
 import { useConfirm } from "../ui/confirm.tsx";
-import type { SavedQuery } from "./saved-queries.ts";
+import { useSavedQueries } from "./saved-queries.ts";
 import type { Workbench } from "./use-workbench.ts";
 
 const NAME_CHARS_MAX = 100;
@@ -13,7 +14,7 @@ export function SaveButton({ workbench: { saved, editor } }: { readonly workbenc
     const initial = saved.queries.find((one) => one.text === text)?.name ?? "";
     confirm({
       title: "Save the query",
-      body: <NameField initial={initial} queries={saved.queries} />,
+      body: <NameField initial={initial} />,
       verb: "Save",
       action: async (form) => saved.save({ name: String(form.get("name")).trim(), text }),
     });
@@ -28,13 +29,9 @@ export function SaveButton({ workbench: { saved, editor } }: { readonly workbenc
   );
 }
 
-function NameField({
-  initial,
-  queries,
-}: {
-  readonly initial: string;
-  readonly queries: readonly SavedQuery[];
-}) {
+function NameField({ initial }: { readonly initial: string }) {
+  // Another tab may save a query while the dialog is open.
+  const { queries } = useSavedQueries(useSession().identity.name);
   const [name, setName] = useState(initial);
   return (
     <>

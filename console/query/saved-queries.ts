@@ -1,4 +1,5 @@
-import { useState } from "preact/hooks";
+import { useEffect, useState } from "preact/hooks";
+import { quotesPassword } from "../../pkg/base/redact-passwords.ts";
 import { rejection } from "../api/client.ts";
 import { readStoredList, writeStored } from "../app/web-storage.ts";
 import { mayContainPassword } from "../script/passwords.ts";
@@ -19,6 +20,11 @@ export function useSavedQueries(user: string) {
   const key = `saved.${user}`;
   const read = () => readStoredList(key).filter(isSavedQuery);
   const [queries, setQueries] = useState<readonly SavedQuery[]>(read);
+  useEffect(() => {
+    const followOtherTabs = () => setQueries(read());
+    addEventListener("storage", followOtherTabs);
+    return () => removeEventListener("storage", followOtherTabs);
+  }, [key]);
   /** Reads again, because another tab may have saved a query. */
   const others = (name: string) => read().filter((one) => one.name !== name);
   const write = (next: readonly SavedQuery[]) => {
@@ -34,7 +40,7 @@ export function useSavedQueries(user: string) {
      * @throws ApiError
      */
     save(query: SavedQuery): void {
-      if (mayContainPassword(query.text) || mayContainPassword(query.name)) {
+      if (mayContainPassword(query.text) || quotesPassword(query.name)) {
         throw notSaved(
           "It may contain a password, and the browser's storage is not encrypted.",
           "Write $password instead, and set it under Parameters.",

@@ -9,6 +9,7 @@ export interface Schema {
   readonly keys: readonly string[];
   readonly functions: readonly string[];
   readonly procedures: readonly string[];
+  readonly readProcedures: readonly string[];
 }
 
 export async function loadSchema(api: Api): Promise<Schema> {
@@ -22,6 +23,14 @@ export async function loadSchema(api: Api): Promise<Schema> {
     types: await names("CALL db.relationshipTypes()"),
     keys: await names("CALL db.propertyKeys()"),
     functions: await names("SHOW FUNCTIONS YIELD name"),
-    procedures: await names("SHOW PROCEDURES YIELD name"),
+    ...(await loadProcedures(api)),
+  };
+}
+
+async function loadProcedures(api: Api): Promise<Pick<Schema, "procedures" | "readProcedures">> {
+  const rows = await readRows<[string, string]>(api, "SHOW PROCEDURES YIELD name, mode");
+  return {
+    procedures: rows.map(([name]) => name),
+    readProcedures: rows.filter(([, mode]) => mode === "READ").map(([name]) => name),
   };
 }

@@ -1,5 +1,6 @@
 import { useLayoutEffect, useRef, useState } from "preact/hooks";
 import { redactPasswords } from "../../pkg/base/redact-passwords.ts";
+import { wasStopped } from "../script/outcome.ts";
 import type { ScriptRun, Step } from "../script/script-run.ts";
 import { Badge } from "../ui/card.tsx";
 import { count, number, shorten } from "../ui/format.ts";
@@ -12,7 +13,7 @@ const PAGE_STEPS = 100;
 
 /** Lists the steps of a script above the result of the selected one. */
 export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
-  const { steps, inputs, isCancelled } = run;
+  const { steps, inputs } = run;
   const [selected, setSelected] = useState(() => initialStep(steps));
   const [first, setFirst] = useState(selected - (selected % PAGE_STEPS));
   const list = useRef<HTMLOListElement>(null);
@@ -21,9 +22,7 @@ export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
   }, []);
   const step = steps[selected]!;
   const isInScript = inputs.length > 1;
-  const result = (
-    <ResultPanel key={selected} step={step} wasCancelled={isCancelled} isInScript={isInScript} />
-  );
+  const result = <ResultPanel key={selected} step={step} steps={steps} />;
   if (!isInScript) return result;
   const page = steps.slice(first, first + PAGE_STEPS);
   const next = first + PAGE_STEPS;
@@ -49,7 +48,7 @@ export function ScriptPanel({ run }: { readonly run: ScriptRun }) {
                 aria-current={one === step}
                 onClick={() => setSelected(first + at)}
               >
-                <StepLine step={one} wasCancelled={isCancelled} />
+                <StepLine step={one} />
               </button>
             </li>
           ))}
@@ -76,16 +75,21 @@ function outcomeOf({ steps, inputs, isCancelled }: ScriptRun): string {
   if (!hasFailed && remaining === 0) return `${count(inputs.length, "statement")} completed`;
   const [where, { line }] = hasFailed ? ["at", last.input] : ["before", inputs[steps.length]!];
   return [
-    `${isCancelled ? "Cancelled" : "Stopped"} ${where} line ${number(line)}`,
+    `${(hasFailed ? wasStopped(last) : isCancelled) ? "Cancelled" : "Stopped"} ${where} line ${number(line)}`,
     `${number(steps.length - Number(hasFailed))} completed`,
     ...(remaining > 0 ? [`${number(remaining)} not run`] : []),
   ].join(" · ");
 }
 
-function StepLine({ step, wasCancelled }: { readonly step: Step; readonly wasCancelled: boolean }) {
+function failureLabel(step: Step): string {
+  if (step.result.problem?.outcome === "unknown") return "outcome unknown";
+  return wasStopped(step) ? "cancelled" : "failed";
+}
+
+function StepLine({ step }: { readonly step: Step }) {
   const { input, result, transaction } = step;
   const rows = result.columns.length > 0 ? [count(result.rowCount, "row")] : [];
-  const state = input.kind === "statement" ? transaction?.state : undefined;
+  const state = input.kind === "statement" ? transaction?.outcome : undefined;
   return (
     <>
       <span class={result.problem ? "failed" : "completed"}>
@@ -94,7 +98,7 @@ function StepLine({ step, wasCancelled }: { readonly step: Step; readonly wasCan
       <span class="muted line">{input.line}</span>
       <code class="grow">{redactPasswords(shorten(input.oneLine, 300))}</code>
       <span class="muted">{[...rows, ...changesOf(result.summary)].join(" · ")}</span>
-      {result.problem && <Badge tone="bad">{wasCancelled ? "cancelled" : "failed"}</Badge>}
+      {result.problem && <Badge tone="bad">{failureLabel(step)}</Badge>}
       {!result.problem && state !== undefined && state !== "committed" && (
         <Badge tone="warn">{state === "open" ? "not committed" : state}</Badge>
       )}

@@ -11,7 +11,7 @@ import type { Workbench } from "./use-workbench.ts";
 const NAMES_MAX = 40;
 
 export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
-  const { schema, history, browse, recall } = workbench;
+  const { schema, history, execution, browse, recall } = workbench;
   const [dialog, confirm] = useConfirm();
   const clear = () =>
     confirm({
@@ -28,7 +28,11 @@ export function Sidebar({ workbench }: { readonly workbench: Workbench }) {
           <h2>Schema</h2>
           <IconButton icon="refresh" label="Reload the schema" onClick={schema.reload} />
         </header>
-        <Loaded resource={schema}>{(data) => <SchemaNames schema={data} browse={browse} />}</Loaded>
+        <fieldset disabled={execution.state?.isRunning === true}>
+          <Loaded resource={schema}>
+            {(data) => <SchemaNames schema={data} browse={browse} />}
+          </Loaded>
+        </fieldset>
       </section>
       <SavedQueries workbench={workbench} />
       <section aria-label="History">

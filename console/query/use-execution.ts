@@ -1,7 +1,10 @@
 import { useEffect, useRef, useState } from "preact/hooks";
 import type { Api } from "../api/client.ts";
 import type { ExplicitTransaction } from "../api/transaction.ts";
+import { useResource } from "../api/use-resource.ts";
 import { type Script, ScriptRun } from "../script/script-run.ts";
+
+const TRANSACTION_POLL_MS = 2_000;
 
 export interface Execution {
   readonly isRunning: boolean;
@@ -19,7 +22,7 @@ export function useExecution(api: Api) {
   useEffect(() => {
     const open = () => active.current?.transaction ?? transaction.current;
     const ask = (event: Event) => {
-      if (open()?.state === "open" && !open()?.hasEnded) event.preventDefault();
+      if (active.current?.mayWrite || open()?.outcome === "open") event.preventDefault();
     };
     // A transaction that is left open would hold its locks until its idle timeout.
     const abandon = () => {
@@ -54,5 +57,7 @@ export function useExecution(api: Api) {
     return run;
   };
   const open = transaction.current?.state === "open" ? transaction.current : undefined;
-  return { state, execute, cancel, transaction: open };
+  useResource(open?.tag ?? "", async () => open?.check(), open && TRANSACTION_POLL_MS);
+  const isBusy = () => active.current !== undefined;
+  return { state, execute, cancel, isBusy, transaction: open };
 }

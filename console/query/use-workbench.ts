@@ -13,6 +13,7 @@ import { useHistory } from "./history.ts";
 import { OVERVIEW, SAMPLE_GRAPH } from "./sample-graph.ts";
 import { useSavedQueries } from "./saved-queries.ts";
 import { loadSchema } from "./schema.ts";
+import { useDraft } from "./use-draft.ts";
 import { useExecution } from "./use-execution.ts";
 
 /** @returns the parameters, or the reason why the text is not valid */
@@ -30,6 +31,23 @@ function formatParameters(parameters: JsonMap): string {
     ([key, value]) => `${JSON.stringify(key)}: ${exactJsonText(value)}`,
   );
   return members.length === 0 ? "" : `{${members.join(", ")}}`;
+}
+
+function useParameters() {
+  const [text, setText] = useState("");
+  const [isShown, setShown] = useState(false);
+  const parsed = parseParameters(text);
+  const [values, error] = typeof parsed === "string" ? [undefined, parsed] : [parsed, undefined];
+  return {
+    text,
+    setText,
+    values,
+    error,
+    names: Object.keys(values ?? {}).map(plainKey),
+    isShown,
+    show: () => setShown(true),
+    toggle: () => setShown(!isShown),
+  };
 }
 
 function mayHaveWritten({ input, result, transaction }: Step): boolean {
@@ -82,30 +100,31 @@ export function useWorkbench() {
   const history = useHistory(identity.name);
   const saved = useSavedQueries(identity.name);
   const execution = useExecution(api);
-  const [parameterText, setParameterText] = useState("");
-  const [showsParameters, setShowsParameters] = useState(false);
-  const parameters = parseParameters(parameterText);
-  const names = typeof parameters === "string" ? [] : Object.keys(parameters).map(plainKey);
+  const parameters = useParameters();
   const { element, editor } = useEditor({
     run: () => void run(),
-    vocabulary: () => ({ ...schema.data, parameters: names }),
+    vocabulary: () => ({ ...schema.data, parameters: parameters.names }),
     history: () => history.statements,
   });
+  useDraft(identity.name, editor);
 
   async function runScript(text: string, mode: "write" | "explain", given: JsonMap) {
-    const onParameters = (values: JsonMap) => setParameterText(formatParameters(values));
+    const onParameters = (values: JsonMap) => parameters.setText(formatParameters(values));
     const inputs = inputsOf(text);
-    const done = await execution.execute({ inputs, parameters: given, mode, onParameters });
+    const readProcedures = schema.data?.readProcedures;
+    const script = { inputs, parameters: given, mode, readProcedures, onParameters };
+    const done = await execution.execute(script);
     if (done?.steps.some(mayHaveWritten) || schema.problem) schema.reload();
     return done?.steps.at(-1);
   }
 
   async function run(mode: "write" | "explain" = "write"): Promise<void> {
+    if (execution.isBusy()) return;
     const { text } = editor();
     if (inputsOf(text).length === 0) return editor().focus();
-    if (typeof parameters === "string") return setShowsParameters(true);
+    if (parameters.values === undefined) return parameters.show();
     history.add(text);
-    const last = await runScript(text, mode, parameters);
+    const last = await runScript(text, mode, parameters.values);
     const offset =
       last?.input.kind === "statement" ? last.result.problem?.position?.offset : undefined;
     if (offset !== undefined && editor().text === text) editor().markError(offset);
@@ -117,6 +136,7 @@ export function useWorkbench() {
   };
   /** Runs a statement that the console composed. It may contain names from the data, so it cannot write. */
   const browse = (statement: string) => {
+    if (execution.isBusy()) return;
     recall(statement);
     void execution.execute({ inputs: inputsOf(statement), parameters: {}, mode: "read" });
   };
@@ -136,13 +156,6 @@ export function useWorkbench() {
     recall,
     browse,
     loadSample,
-    parameters: {
-      text: parameterText,
-      setText: setParameterText,
-      isShown: showsParameters,
-      toggle: () => setShowsParameters(!showsParameters),
-      count: names.length,
-      error: typeof parameters === "string" ? parameters : undefined,
-    },
+    parameters,
   };
 }

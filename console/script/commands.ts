@@ -1,5 +1,6 @@
 import {
   PARAMETER_ASSIGNMENT,
+  parameterArgument,
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
@@ -137,7 +138,9 @@ const bare = (value: Json): string => (typeof value === "string" ? value : liter
 
 const PARAMETER_HINT = 'Write :param name=value, or :param since => date("2026-01-31").';
 
-async function evaluate(target: CommandTarget, argument: string): Promise<JsonMap> {
+async function evaluate(target: CommandTarget, given: string): Promise<JsonMap> {
+  const argument = parameterArgument(given);
+  if (typeof argument !== "string") throw commandError(argument.reason, argument.hint);
   const [, name, sign, rest = ""] = PARAMETER_ASSIGNMENT.exec(argument) ?? [];
   if (name !== undefined && sign === "=")
     return { [escapedKey(name.replaceAll("`", ""))]: jsonOrString(rest.trim()) };

@@ -1,11 +1,12 @@
-import { type Api, ApiError, problemOf } from "../api/client.ts";
-import { type QueryRequest, QueryRun } from "../api/query.ts";
+import { type Api, ApiError, problemOf, rejection } from "../api/client.ts";
+import { type QueryRequest, runQuery } from "../api/query.ts";
 import { KEPT_CHARS_MAX, type QueryResult, ResultReader } from "../api/result-reader.ts";
 import { ExplicitTransaction } from "../api/transaction.ts";
 import type { JsonMap, Problem } from "../api/types.ts";
 import { QUOTED } from "../query/cypher-syntax.ts";
 import { type CommandTarget, commandError, type Output, runCommand } from "./commands.ts";
 import type { ScriptInput } from "./inputs.ts";
+import { mayWrite } from "./writes.ts";
 
 export interface Script {
   readonly inputs: readonly ScriptInput[];
@@ -14,6 +15,8 @@ export interface Script {
   readonly mode: "read" | "write" | "explain";
   /** The transaction that an earlier script left open. */
   readonly transaction?: ExplicitTransaction | undefined;
+  /** The procedures that are known not to write. */
+  readonly readProcedures?: readonly string[] | undefined;
   onParameters?(parameters: JsonMap): void;
 }
 
@@ -25,6 +28,8 @@ export interface Step {
   readonly output?: Output;
   /** The explicit transaction in which the step ran. */
   readonly transaction: ExplicitTransaction | undefined;
+  /** The user pressed Cancel during this step, which may have completed all the same. */
+  readonly isCancelled: boolean;
 }
 
 /** Runs statements and commands in order, up to the first failure. */
@@ -37,7 +42,6 @@ export class ScriptRun implements CommandTarget {
   readonly #script: Script;
   readonly #cancellation = new AbortController();
   #transaction: ExplicitTransaction | undefined;
-  #query: QueryRun | undefined;
   /** Lets each statement read the writes of the earlier ones, on any node and at any read level. */
   #bookmark: string | undefined;
   #hasExited = false;
@@ -64,6 +68,11 @@ export class ScriptRun implements CommandTarget {
     return this.#transaction?.state === "open" ? this.#transaction : undefined;
   }
 
+  /** If so, an interruption may leave its work half done. */
+  get mayWrite(): boolean {
+    return this.inputs.some(({ kind, text }) => kind === "statement" && this.#mayWrite(text));
+  }
+
   /** Never rejects: a failure is the `problem` of the last step. */
   async execute(): Promise<void> {
     for (const input of this.inputs) {
@@ -81,9 +90,7 @@ export class ScriptRun implements CommandTarget {
   }
 
   cancel(): void {
-    if (this.isCancelled) return;
     this.#cancellation.abort();
-    void this.#query?.cancel();
   }
 
   setParameters(parameters: JsonMap): void {
@@ -100,14 +107,15 @@ export class ScriptRun implements CommandTarget {
   async begin(): Promise<void> {
     if (this.transaction?.hasEnded === false)
       throw commandError("A transaction is already open.", "End it with :commit or :rollback.");
-    this.#transaction = await ExplicitTransaction.begin(this.#api, this.#bookmark);
+    const { signal } = this.#cancellation;
+    this.#transaction = await ExplicitTransaction.begin(this.#api, this.#bookmark, signal);
   }
 
   async end(how: "commit" | "rollback"): Promise<void> {
     const { transaction } = this;
     if (transaction === undefined)
       throw commandError("No transaction is open.", "Begin one with :begin.");
-    await transaction[how]();
+    await transaction[how](this.#cancellation.signal);
     this.#bookmark = transaction.bookmark ?? this.#bookmark;
   }
 
@@ -121,9 +129,14 @@ export class ScriptRun implements CommandTarget {
     const transaction = /^\s*EXPLAIN\b/i.test(input.text) ? undefined : this.transaction;
     const startedMs = performance.now();
     const stepOf = (result: QueryResult): Step => {
-      return { input, result, transaction, elapsedMs: performance.now() - startedMs };
+      const elapsedMs = performance.now() - startedMs;
+      return { input, result, transaction, elapsedMs, isCancelled: this.isCancelled };
     };
     this.rowCount = 0;
+    if (input.ambiguity !== undefined) {
+      const { reason, hint } = input.ambiguity;
+      return stepOf(failed(rejection("The statement was not run", reason, hint).problem));
+    }
     if (input.kind === "command") {
       const isSkipped = mode === "explain" && /^:(begin|commit|rollback)\b/.test(input.text);
       try {
@@ -149,13 +162,22 @@ export class ScriptRun implements CommandTarget {
       const running = transaction.run(request, this.#cancellation.signal);
       return running.catch((error: unknown) => failed(problemOf(error)));
     }
-    this.#query = new QueryRun(this.#api, this.#bookmark);
-    const result = await this.#query.execute(request, (rows) => {
-      this.rowCount = rows;
+    const result = await runQuery(this.#api, request, {
+      bookmark: this.#bookmark,
+      cancellation: this.#cancellation.signal,
+      onProgress: (rows) => {
+        this.rowCount = rows;
+      },
     });
-    this.#query = undefined;
     this.#bookmark = result.bookmark ?? this.#bookmark;
-    return result;
+    const { problem } = result;
+    if (problem?.outcome !== "unknown" || (mode === "write" && this.#mayWrite(statement)))
+      return result;
+    return Object.assign(result, { problem: { ...problem, outcome: "not_applied" } });
+  }
+
+  #mayWrite(statement: string): boolean {
+    return this.#script.mode === "write" && mayWrite(statement, this.#script.readProcedures);
   }
 
   /** Bounds the memory of a script by dropping the rows of its oldest steps. */

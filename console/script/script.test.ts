@@ -1,6 +1,7 @@
 import { describe, expect, it } from "vitest";
 import { inputsOf } from "./inputs.ts";
-import { historyEntryOf, mayContainPassword } from "./passwords.ts";
+import { historyAfter, mayContainPassword } from "./passwords.ts";
+import { mayWrite } from "./writes.ts";
 
 it("finds each statement's place in the script, past comments, strings and repetitions", () => {
   const script =
@@ -32,9 +33,11 @@ describe("the browser's storage", () => {
     "// :param pw=hunter22\nRETURN 1",
     ":param p => 'hunter22'\nCREATE USER bob SET PASSWORD $p",
     ":server connect bob hunter22",
+    ':param {"dbPassword": "hunter22"}',
+    ":param new_pw 'hunter22'",
   ])("never gets the password in %j", (script) => {
     expect(mayContainPassword(script)).toBe(true);
-    expect(historyEntryOf(script) ?? "").not.toContain("hunter22");
+    expect(historyAfter(script, [])).toEqual([]);
   });
 
   it.each([
@@ -42,15 +45,37 @@ describe("the browser's storage", () => {
     "MATCH (u:User {password: $password}) RETURN u",
     "// create user nodes\nCREATE (:User {name: 'Ada'})",
     ":param passengers => 3\nMATCH (s:Ship) WHERE s.passengers > $passengers RETURN s",
-  ])("may save %j", (script) => expect(mayContainPassword(script)).toBe(false));
+    "// Create node with name 'Ada'\nCREATE (:User {name: 'Ada'})",
+    "/* Add user 'ada' to team 'red' */ RETURN 1",
+    "// The password's age isn't checked; set password later\nRETURN 1",
+    "MATCH (u) WHERE u.password IS NULL RETURN 'password'",
+    ":param place => 'Khyber Pass'",
+    ":param place=Khyber Pass",
+    ":params {bypass: true, secretary: 'top secret'}",
+    "GRANT ROLE read TO ann",
+  ])("may save %j", (script) => {
+    expect(mayContainPassword(script)).toBe(false);
+    expect(historyAfter(script, ["RETURN 1", script])).toEqual([script, "RETURN 1"]);
+  });
 
-  it.each([
-    ["GRANT ROLE read TO ann", "GRANT ROLE read TO ann"],
-    [":param {\n  p: 'x'\n}\nRETURN $p;\n:param q=1\n:schema", "RETURN $p;\n:schema"],
-    [":param clear", ":param clear"],
-    [":param p => 'x'", undefined],
-    ["RETURN 1\n:param p => 'x'", undefined],
-  ])("keeps %j in the history as %j", (script, entry) =>
-    expect(historyEntryOf(script)).toBe(entry),
+  it.each(["CREATE USER bob SET PASSWORD $p", "CREATE (:Account {password: $p})"])(
+    "forgets the parameter that %j uses as a password",
+    (script) => {
+      const earlier = [":param {\n  p: 'x'\n}\nRETURN $p", ":param q=1", ":param p => 'x'"];
+      expect(historyAfter(script, earlier)).toEqual([script, ":param q=1"]);
+      expect(historyAfter(`:param p => 'x'\n${script}`, [])).toEqual([]);
+    },
   );
+});
+
+it.each([
+  ["MATCH (n:Set) WHERE n.delete = 'CREATE' RETURN $merge, n.offset // SET", false],
+  ["CALL db.labels() YIELD label CALL (label) { RETURN 1 AS one } RETURN *", false],
+  ["/* a */ EXPLAIN CREATE ()", false],
+  ["MATCH (n)/**/set n.a = 1", true],
+  ["MATCH (n) CALL { WITH n DETACH DELETE n }", true],
+  ["CALL apoc.create.node([], {})", true],
+  ["CALL `db`.labels()", true],
+])("%j may write: %s", (statement, expected) => {
+  expect(mayWrite(statement, ["db.labels"])).toBe(expected);
 });

@@ -1,4 +1,5 @@
 import type { ComponentChildren } from "preact";
+import { OUTCOMES } from "../api/outcomes.ts";
 import type { Problem } from "../api/types.ts";
 import type { Resource } from "../api/use-resource.ts";
 import { Icon, type IconName } from "./icon.tsx";
@@ -28,13 +29,6 @@ export function Loading() {
     </div>
   );
 }
-
-export const OUTCOMES: Readonly<Record<Problem["outcome"], string>> = {
-  not_applied: "Nothing was changed.",
-  unknown: "The outcome is unknown: check the data before you retry.",
-  applied: "The writes were committed: do not run the statement again.",
-  partial: "Some batches were committed: do not run the statement again unchanged.",
-};
 
 interface FailureProps {
   readonly problem: Problem;

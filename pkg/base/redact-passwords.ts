@@ -42,13 +42,22 @@ export function passwordOffset(statement: string): number | undefined {
   return offset === Infinity ? undefined : offset;
 }
 
+/**
+ * Whether prose, such as a comment, quotes a password. Unlike in a statement, unknown words after
+ * "create user" are no sign of one.
+ */
+export function quotesPassword(prose: string): boolean {
+  const text = prose.replace(/(?<=\p{L})'(?=(?:s|t|re|ve|ll|d|m)\b)/gu, "");
+  return scan(text, true, false) !== Infinity;
+}
+
 /** The statement for lists, logs and errors: it ends before a password. */
 export function redactPasswords(statement: string): string {
   const offset = passwordOffset(statement);
   return offset === undefined ? statement : `${statement.slice(0, offset)}******`;
 }
 
-function scan(text: string, hasEscapes: boolean): number {
+function scan(text: string, hasEscapes: boolean, isCode = true): number {
   const read = tokenReader(text, hasEscapes);
   let [current, next, afterNext] = [read(), read(), read()];
   let before = "";
@@ -64,8 +73,9 @@ function scan(text: string, hasEscapes: boolean): number {
       nameAt = Infinity;
       securityCallAt = Infinity;
     } else if (nameAt === Infinity && isUserNoun(window)) nameAt = word === "CURRENT" ? at : at + 1;
-    else if (precedesPassword(window, at > nameAt)) return next.start;
-    else if (at > nameAt && !isUserClause(window)) return start;
+    else if (precedesPassword(window, at > nameAt) && (isCode || isQuotedNext(window)))
+      return next.start;
+    else if (isCode && at > nameAt && !isUserClause(window)) return start;
     else if (word === "SECURITY" && next.word === ".") securityCallAt = at + 3;
     else if (QUOTE.test(word)) {
       const match = CONNECTION_PASSWORD.exec(text.slice(start, end));
@@ -140,6 +150,10 @@ function precedesPassword(window: Window, isAboutUser: boolean): boolean {
   const isSet = PASSWORD_PREFIXES.includes(before) && (at === 1 || !ASSIGNMENT.includes(after));
   return isAboutUser || isSet || after === "'";
 }
+
+/** One word may intervene, as in `PASSWORD FROM 'x'`. */
+const isQuotedNext = ({ after, afterNext }: Window): boolean =>
+  QUOTE.test(after) || QUOTE.test(afterNext);
 
 const takesPassword = (routine: string, argument: string): boolean =>
   (QUOTE.test(argument) || argument === "{") && PASSWORD_ROUTINE.test(routine);

@@ -1,6 +1,6 @@
 import { appendFileSync, readFileSync, writeFileSync } from "node:fs";
 import { passwordOffset } from "../../../pkg/base/redact-passwords.ts";
-import { SECRET_PARAMETER } from "../../../pkg/database/transfer/script/shell-commands.ts";
+import { setsSecretParameter } from "../../../pkg/database/transfer/script/shell-commands.ts";
 
 export const HISTORY_LINES_MAX = 1000;
 
@@ -39,7 +39,7 @@ export class History {
 
 /** A statement that sets a password, or a `:param` whose name suggests one. */
 const mayHavePassword = (entry: string): boolean =>
-  passwordOffset(entry) !== undefined || SECRET_PARAMETER.test(entry);
+  passwordOffset(entry) !== undefined || setsSecretParameter(entry);
 
 function read(file: string): readonly string[] {
   try {

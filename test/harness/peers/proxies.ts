@@ -28,18 +28,24 @@ export const PROXY_NAMES = Object.keys(PROXIES) as readonly ProxyName[];
 
 export interface RunningProxy {
   readonly url: string;
+  /** Listens only if the proxy was given a certificate. */
+  readonly secureUrl: string;
   close(): Promise<void>;
 }
 
-/** Starts a proxy with the example configuration, changing only the addresses. */
+/**
+ * Starts a proxy with the example configuration, changing only the addresses.
+ * @param tls - the files with which nginx also terminates TLS
+ */
 export async function startProxy(
   name: ProxyName,
   folder: string,
   nodes: readonly string[],
   prefix: "" | "sqlite-" = "",
+  tls?: { readonly certificate: string; readonly key: string },
 ): Promise<RunningProxy> {
   const { file, args } = PROXIES[name];
-  const [port] = await freePorts(1);
+  const [port, securePort] = await freePorts(2);
   const servers = prefix === "" ? ["7474", "7475", "7476"] : ["8081", "8082", "8083"];
   const text = readFileSync(path.join(ROOT, "examples/proxies", prefix + file), "utf8").replace(
     /127\.0\.0\.1:(\d+)/g,
@@ -51,7 +57,13 @@ export async function startProxy(
   const own = path.join(folder, name);
   mkdirSync(own);
   const config = path.join(own, file);
-  writeFileSync(config, text);
+  const secure = tls
+    ? `listen 127.0.0.1:${securePort} ssl; ssl_certificate ${tls.certificate}; ssl_certificate_key ${tls.key};`
+    : "";
+  writeFileSync(
+    config,
+    text.replace(`listen 127.0.0.1:${port};`, (plain) => plain + secure),
+  );
   const child: ChildProcess = spawn(name, args(config), { stdio: ["ignore", "ignore", "pipe"] });
   let stderr = "";
   child.stderr?.setEncoding("utf8").on("data", (text: string) => {
@@ -67,6 +79,7 @@ export async function startProxy(
   ]);
   return {
     url,
+    secureUrl: `https://127.0.0.1:${securePort}`,
     close: async () => {
       child.kill("SIGTERM");
       await ended;

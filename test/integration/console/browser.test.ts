@@ -1,10 +1,11 @@
 import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
 import { tmpdir } from "node:os";
 import path from "node:path";
+import { setTimeout as sleep } from "node:timers/promises";
 import pg from "pg";
 import type { Locator, Page } from "playwright-core";
 import { afterAll, afterEach, beforeAll, describe, expect, it, onTestFinished } from "vitest";
-import { freePorts } from "../../../cmd/testing/launcher/index.ts";
+import { freePorts, LocalCluster } from "../../../cmd/testing/launcher/index.ts";
 import {
   button,
   ConsoleBrowser,
@@ -15,15 +16,17 @@ import {
   typeStatement,
 } from "../../harness/browser.ts";
 import { issueCertificate, makeAuthority } from "../../harness/certificates.ts";
+import { CommitStall } from "../../harness/faults/commit-stall.ts";
 import { HaPair } from "../../harness/ha-pair.ts";
 import { httpRequest } from "../../harness/http-request.ts";
-import { type Nornicd, startNornicd } from "../../harness/nornicd.ts";
+import { NORNICD, type Nornicd, spawnNode, startNornicd } from "../../harness/nornicd.ts";
 import { startProxy } from "../../harness/peers/proxies.ts";
 import { requires } from "../../harness/prerequisites.ts";
 import { RaftCluster } from "../../harness/raft-cluster.ts";
 import { RegionsCluster } from "../../harness/regions-cluster.ts";
 import { repeatUntil, until, untilSucceeds } from "../../harness/until.ts";
 import { repetition } from "../../support/lane-sampling.ts";
+import { run } from "../../support/nornicctl.ts";
 
 const MARKUP = "<img/src=x/onerror=alert(1)>";
 const TOKENS = {
@@ -69,6 +72,23 @@ async function saveAs(page: Page, name: string): Promise<void> {
 }
 
 const stored = (page: Page) => page.evaluate<string>("JSON.stringify(localStorage)");
+
+/** Opens a second tab, which shares the first one's local storage. */
+async function openBeside(page: Page): Promise<Page> {
+  const [tab] = await Promise.all([
+    page.waitForEvent("popup"),
+    page.evaluate("open(location.href); 0"),
+  ]);
+  return tab;
+}
+
+async function writeCertificate(): Promise<{ certificate: string; key: string }> {
+  const issued = await issueCertificate(await makeAuthority("ours"), "n1");
+  const files = { certificate: path.join(folder, "certificate"), key: path.join(folder, "key") };
+  writeFileSync(files.certificate, issued.certificate);
+  writeFileSync(files.key, issued.key);
+  return files;
+}
 
 async function tabTo(page: Page, target: Locator): Promise<void> {
   await target.waitFor();
@@ -182,7 +202,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       expect(await page.getByLabel("Connect nodes").isChecked()).toBe(false);
     });
 
-    it("lets a new user choose a password, and signs the user out when dropped", async () => {
+    it("lets a new user choose a password, follows the role, and signs the user out when dropped", async () => {
       await rowsOf("CREATE USER grace SET PASSWORD 'first-password'");
       await rowsOf("GRANT ROLE read TO grace");
       const page = await browser.open(node.url);
@@ -202,6 +222,13 @@ describe("the console in Chromium", requires("chromium"), () => {
       const { body } = await httpRequest(`${node.url}/whoami`, "GET", undefined, { authorization });
       expect(body).toMatchObject({ name: "grace", role: "read" });
 
+      await show(page, "Activity");
+      await rowsOf("GRANT ROLE admin TO grace");
+      await sees(page, "All transactions in the cluster");
+      await rowsOf("REVOKE ROLE admin FROM grace");
+      await sees(page, "Your transactions in the cluster");
+      await sees(page.getByRole("banner"), /^read$/);
+
       await rowsOf("ALTER USER grace SET PASSWORD CHANGE REQUIRED");
       await button(page, "Sign in").waitFor();
       await signIn(page, "grace", "second-password");
@@ -212,13 +239,13 @@ describe("the console in Chromium", requires("chromium"), () => {
       await button(page, "Sign in").waitFor();
     });
 
-    it("shows exact integers, plans, and errors at their position, and keeps no password", async () => {
+    it("shows exact integers, plans, and errors at their position, and keeps no parameter", async () => {
       const page = await openAs("admin");
       await button(page, "Parameters").click();
       await page.getByLabel("Parameters as JSON").fill('{"big": 9223372036854775806, "f": 2.0}');
       await runStatement(
         page,
-        "RETURN $big + 1 AS a, -9007199254740993 AS b, $f AS c, 'password' AS d, 1e20 AS e",
+        "RETURN $big + 1 AS a, -9007199254740993 AS b, $f AS c, 'password' AS d, 1e20 AS e, 5 AS `2025`, 4 AS `2024`",
       );
       await sees(page, "1 row");
       expect(await page.getByRole("cell").allTextContents()).toEqual([
@@ -227,11 +254,14 @@ describe("the console in Chromium", requires("chromium"), () => {
         "2.0",
         '"password"',
         "1e+20",
+        "5",
+        "4",
       ]);
       await page.getByRole("tab", { name: "JSON" }).click();
       await sees(page, '"$int": "9223372036854775807"');
       await sees(page, '"e": 1e+20');
-      expect(await page.evaluate("JSON.stringify(localStorage)")).not.toContain("password");
+      await sees(page, /"e": 1e\+20,\s+"2025": 5,\s+"2024": 4/);
+      expect(await stored(page)).not.toContain("9223372036854775806");
 
       await runStatement(page, "PROFILE MATCH (g:God) RETURN g.name");
       await sees(region(page, "Plan"), "NodeByLabelScan");
@@ -310,6 +340,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       );
       await runStatement(page, "CREATE (:C);\nCREATE (:C)");
       await sees(script, "Cancelled before line 2 · 1 completed · 1 not run");
+      await sees(page, "The statement completed before Cancel could stop it.");
       expect(await count()).toEqual([[4]]);
     });
 
@@ -353,14 +384,20 @@ describe("the console in Chromium", requires("chromium"), () => {
       await page.route(/commit$/, (route) => route.fetch().then(() => route.abort()), { times: 1 });
       await runStatement(page, ":begin\nCREATE (:Payment)");
       await commit.click();
-      await sees(page.getByRole("alert"), "The outcome is unknown");
+      await sees(
+        page.getByRole("alert"),
+        "The outcome is unknown, and the change may still appear",
+      );
 
       await runStatement(page, ":begin\nCREATE (:Payment)");
       await commit.waitFor();
+      await sees(page, "Not committed yet");
       await rowsOf(
         "SHOW TRANSACTIONS YIELD transactionId AS id, currentQuery WHERE NOT currentQuery STARTS WITH 'SHOW' TERMINATE TRANSACTIONS id YIELD message RETURN message",
       );
       await sees(region(page, "Open transaction"), "The transaction has ended.");
+      await sees(region(page, "Result"), /^Rolled back$/);
+      expect(await page.getByText(/not committed/i).count()).toBe(0);
       await runStatement(page, "CREATE (:Payment)");
       await sees(page.getByRole("alert"), "The transaction was rolled back.");
       expect(await rowsOf("MATCH (n:Payment) RETURN count(n)")).toEqual([[1]]);
@@ -397,7 +434,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       await sees(page, "Cancelled. The transaction was rolled back.");
     });
 
-    it("takes a double click as one action, and keeps the report of committed batches", async () => {
+    it("protects a running write from a double click, a reload and a second run, and keeps the text", async () => {
       const page = await openAs("admin");
       const requests: string[] = [];
       page.on("request", (one) => one.url().includes("tag=") && requests.push(one.url()));
@@ -425,11 +462,24 @@ describe("the console in Chromium", requires("chromium"), () => {
       await sees(page.getByRole("dialog"), "Batches that IN TRANSACTIONS has committed stay.");
       await confirm(page, "Cancel");
       await show(page, "Query");
+
+      await Promise.all([page.waitForEvent("dialog"), page.evaluate("location.reload()")]);
+      expect(browser.incidents.splice(0)).toEqual(["dialog: "]);
+      await button(region(page, "Schema"), "God").click({ force: true });
+      expect(await page.getByLabel("Cypher statement").textContent()).toMatch(/^UNWIND/);
+      await runStatement(page, "RETURN 'never run'");
+      expect(await stored(page)).not.toContain("never run");
+
       await doubleClick("Cancel", "Some batches were committed");
+      await sees(region(page, "Result"), "its first batch wrote is committed");
       await show(page, "Cluster");
       await sees(page, "1 of 1 healthy");
       expect(await region(page, "Throughput").locator(".bars > *").count()).toBe(30);
       expect(requests).toHaveLength(2);
+
+      await show(page, "Query");
+      await page.reload();
+      await sees(page.getByLabel("Cypher statement"), "never run");
     });
 
     it("takes a held Enter key as one action", async () => {
@@ -445,6 +495,8 @@ describe("the console in Chromium", requires("chromium"), () => {
       await page.getByLabel("Password or token").fill("wrong");
       requests.length = 0;
       await hold("Sign-in failed");
+      await page.getByLabel("Password or token").fill("");
+      expect(requests).toEqual(["whoami"]);
       await signIn(page, "", TOKENS.admin);
       await typeStatement(page, "CREATE (:Held)");
       await button(page, "Run").focus();
@@ -455,7 +507,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       await page.keyboard.up("Control");
       await runStatement(page, "MATCH (n:Held) RETURN 'found ' + count(n)");
       await sees(page.getByRole("cell"), "found 3");
-      expect(requests).toEqual(["whoami", "whoami", "tag=", "tag=", "tag="]);
+      expect(requests.filter((one) => one === "tag=")).toHaveLength(3);
     });
 
     it("shows a transaction's age, and does not terminate its connection's next one", async () => {
@@ -482,7 +534,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       expect((await sql.query("COMMIT")).command).toBe("COMMIT");
     });
 
-    it("gives each label of a drawing its own colour", async () => {
+    it("gives each label of a drawing its own colour, and counts uncommitted relationships apart", async () => {
       const page = await openAs("admin");
       const nodes = [..."ABCDEFGHIJKL"].map((label) => `(${label}:Colour${label})`);
       await runStatement(page, `:begin\nCREATE ${nodes} RETURN *;\n:rollback`);
@@ -491,6 +543,12 @@ describe("the console in Chromium", requires("chromium"), () => {
         .locator(".node circle[fill]")
         .evaluateAll((all) => all.map((one) => getComputedStyle(one).fill));
       expect(new Set(fills).size).toBe(12);
+
+      await runStatement(page, ":begin\nCREATE p = ({name: 'Draft'})-[:TO]->() RETURN p");
+      await button(page.getByLabel("Graph", { exact: true }), "Draft").press("Enter");
+      await sees(page, "1 drawn; the committed data has 0");
+      await button(page, "Roll back").click();
+      await sees(page, "Transaction rolled back");
     });
 
     it("downloads every row and value, in a transaction too, and keeps formulas as text", async () => {
@@ -551,6 +609,8 @@ describe("the console in Chromium", requires("chromium"), () => {
       for (const [statement, shown] of [
         ["CREATE USER bob SET PASWORD 'long-secret'", "The statement failed"],
         [":param p => 'long-secret'", "$p"],
+        ["ALTER USER nobody SET PASSWORD $p", "nobody"],
+        [":param place => 'Khyber Pass'", "$place"],
         ["RETURN 1; CREATE USER bob IDENTIFIED BY 'long-secret'", "Stopped at line 1"],
       ] as const) {
         await runStatement(page, statement);
@@ -560,6 +620,10 @@ describe("the console in Chromium", requires("chromium"), () => {
       await sees(page.getByRole("dialog"), "It may contain a password");
       await confirm(page, "Cancel");
       expect(await stored(page)).not.toContain("long-secret");
+      await sees(region(page, "History"), "Khyber Pass");
+      await Promise.all([page.waitForEvent("dialog"), page.evaluate("location.reload()")]);
+      expect(browser.incidents.splice(0)).toEqual(["dialog: "]);
+      expect(await page.evaluate("JSON.stringify(sessionStorage)")).not.toContain("long-secret");
 
       await button(saved, `Delete ${MARKUP}`).click();
       await confirm(page, "Delete");
@@ -569,6 +633,23 @@ describe("the console in Chromium", requires("chromium"), () => {
       await typeStatement(page, "RETURN 3");
       await saveAs(page, "three");
       await sees(page.getByRole("dialog"), "local storage is full or blocked");
+    });
+
+    it("saves ordinary names and comments, and warns before it replaces another tab's query", async () => {
+      const page = await openAs("admin");
+      const tab = await openBeside(page);
+      await typeStatement(tab, "RETURN 2");
+      await button(region(tab, "Editor"), "Save").click();
+      await tab.getByLabel("Name", { exact: true }).fill("Add user to team");
+      await sees(tab, "Only the text is saved");
+
+      await runStatement(page, "// Create node with name 'Ada'\nRETURN 1");
+      await sees(region(page, "History"), "Create node with name 'Ada'");
+      for (const name of ["Add user to team", "Created users per month"]) {
+        await saveAs(page, name);
+        await button(region(page, "Saved queries"), name).waitFor();
+      }
+      await sees(tab, "This replaces the saved query of that name.");
     });
 
     it("applies a write once if the browser resends it, and still runs batched statements", async () => {
@@ -700,17 +781,15 @@ describe("the console in Chromium", requires("chromium"), () => {
   });
 
   it("serves a reader with a token over TLS, reports the idle timeout, and says how long sign-ins are limited", async () => {
-    const { certificate, key } = await issueCertificate(await makeAuthority("ours"), "n1");
-    for (const [name, text] of Object.entries({ certificate, key }))
-      writeFileSync(path.join(folder, name), text);
+    const { certificate, key } = await writeCertificate();
     const secure = await startNornicd({
       dataDir: path.join(folder, "tls"),
       environment: {
         NORNICDB_AUTH_TOKENS_FILE: path.join(folder, "tokens"),
         NORNICDB_QUERY_IDLE_TIMEOUT: "1s",
         NORNICDB_TLS_ENABLED: "true",
-        NORNICDB_TLS_CERT_FILE: path.join(folder, "certificate"),
-        NORNICDB_TLS_KEY_FILE: path.join(folder, "key"),
+        NORNICDB_TLS_CERT_FILE: certificate,
+        NORNICDB_TLS_KEY_FILE: key,
       },
     });
     onTestFinished(async () => void (await secure.kill("SIGKILL")));
@@ -844,7 +923,13 @@ describe("the console in Chromium", requires("chromium"), () => {
       await signIn(page, "alice", "pässword");
       await sees(region(page, "Verification"), "equal");
       await sees(region(page, "Backup"), "archiving");
-      await page.getByLabel(`Member ${last}`).getByRole("link").click();
+      const link = page.getByLabel(`Member ${last}`).getByRole("link");
+      const opened = page.context().waitForEvent("page");
+      await link.click({ modifiers: ["Control"] });
+      await (await opened).close();
+      await page.reload();
+      await button(page, "Sign out").waitFor();
+      await link.click();
       await signIn(page, "alice", "pässword");
       await button(page, "Sign out").click();
       await page.goBack();
@@ -875,7 +960,122 @@ describe("the console in Chromium", requires("chromium"), () => {
     });
   });
 
-  // These tests share two regions. The first two leave no conflict open.
+  // These tests share one cluster, and the last one kills its voters.
+  describe("with a primary region", () => {
+    const regions = { eu: ["eu1", "eu2", "eu3"], us: ["us1"] };
+    const stalls = new Map<string, CommitStall>();
+    let cluster: LocalCluster;
+    const roles = async () => {
+      const leader = await until("a leader is elected", () => cluster.findLeader());
+      return [leader, ...regions.eu.filter((id) => id !== leader)] as [string, string, string];
+    };
+    const release = () => {
+      for (const stall of stalls.values()) stall.release();
+    };
+    const get = async (id: string, route: string) =>
+      (await httpRequest(cluster.node(id).url + route)).body;
+
+    beforeAll(async () => {
+      const ids = Object.values(regions).flat();
+      const ports = await freePorts(ids.length);
+      for (const [at, id] of ids.entries()) stalls.set(id, await CommitStall.start(ports[at]));
+      cluster = new LocalCluster({
+        topology: { mode: "multi_region", regions, primaryRegion: "eu" },
+        addresses: new Map(ids.map((id) => [id, stalls.get(id)!.address])),
+        directory: path.join(folder, "primary"),
+        environment: (id) => ({
+          NORNICDB_CLUSTER_BIND_ADDR: `127.0.0.1:${ports[ids.indexOf(id)]}`,
+          NORNICDB_CLUSTER_ADVERTISE_ADDR: stalls.get(id)!.address,
+          NORNICDB_CLUSTER_RAFT_ELECTION_TIMEOUT: "2s",
+        }),
+        process: { program: NORNICD },
+        spawn: spawnNode,
+      });
+      await Promise.all(ids.map((id) => cluster.launch(id)));
+      await until("all are healthy", () => cluster.isOk("us1", "/cluster/health"));
+    });
+
+    afterAll(async () => {
+      await cluster?.close();
+      for (const stall of stalls.values()) stall.close();
+    });
+
+    /** Presses Cancel while the followers withhold their acknowledgements, and then lets it commit. */
+    async function cancelDuringCommit(page: Page, label: string, start: () => Promise<void>) {
+      const [leader, ...followers] = await roles();
+      onTestFinished(release);
+      const held = Promise.all(followers.map((id) => stalls.get(id)!.hold()));
+      const countOf = async () => (await get(leader, `/nodes?label=${label}&limit=1&count`)).total;
+      await start();
+      await held;
+      await button(page, "Cancel").click();
+      await sleep(6_000);
+      expect(await region(page, "Result").getByRole("status").textContent()).toBe("Cancelling");
+      // The page waits for as long as the node lists the transaction.
+      const listing = await page.evaluate("fetch('admin/transactions').then((one) => one.json())");
+      expect(listing).toMatchObject({ transactions: [{ state: "active" }] });
+      expect(await countOf()).toBe(0);
+      release();
+      await sees(region(page, "Result"), /1,200 nodes created|^Transaction committed$/);
+      expect(await page.getByText("Cancelled").count()).toBe(0);
+      expect(await countOf()).toBe(1_200);
+    }
+    const creating = (label: string) =>
+      `UNWIND range(1, 1200) AS a CREATE (:${label} {a: randomUUID()})`;
+
+    it("waits for a commit that outlasts Cancel, and reports that it took effect", async () => {
+      const page = await browser.open(cluster.node((await roles())[0]).url);
+      await runStatement(page, `:begin\n${creating("Slow")}`);
+      await sees(page, "Not committed yet");
+      await cancelDuringCommit(page, "Slow", () => button(page, "Commit").click());
+    });
+
+    it("does so through a follower, behind nginx with TLS", requires("nginx"), async () => {
+      const { url } = cluster.node((await roles())[1]);
+      const own = mkdtempSync(path.join(folder, "proxy-"));
+      const proxy = await startProxy("nginx", own, [url, url, url], "", await writeCertificate());
+      onTestFinished(() => proxy.close());
+      const page = await browser.open(proxy.secureUrl, { ignoreHTTPSErrors: true });
+      await cancelDuringCommit(page, "Slower", () => runStatement(page, creating("Slower")));
+      await runStatement(page, ":begin\nCREATE (:Secure);\n:commit");
+      await sees(region(page, "Script"), "3 statements completed");
+    });
+
+    it("names an unreachable successor, and after the loss of the region shows only what it knows", async () => {
+      const [first, second, third] = await roles();
+      await httpRequest(`${cluster.node(first).url}/admin/verify`, "POST", {});
+      const page = await browser.open(`${cluster.node("us1").url}/#cluster`);
+      const members = region(page, "Members");
+      await sees(members, "primary region eu");
+      await sees(region(page, "Verification"), "equal");
+      const tabs = await page.getByRole("navigation").getByRole("link").allTextContents();
+      expect(tabs).toEqual(["Query", "Cluster", "Activity"]);
+
+      await button(page.getByLabel(`Member ${third}`), "Make leader").click();
+      await cluster.kill(third);
+      await confirm(page, "Transfer leadership");
+      await sees(page.getByRole("dialog"), `${third} is unreachable; ${first} stays leader`);
+      await sees(page.getByRole("dialog"), "The leadership was not transferred");
+      await confirm(page, "Cancel");
+      await button(page.getByLabel(`Member ${second}`), "Make leader").click();
+      await confirm(page, "Transfer leadership");
+      await sees(members, `${second} is leader.`);
+
+      await Promise.all([first, second].map((id) => cluster.kill(id)));
+      await sees(members, "No known leader");
+      await sees(page, "nornicctl doctor --lost eu");
+      await sees(region(page, "Leader"), "3 unknown");
+      expect(await page.getByText("Waiting for").count()).toBe(0);
+      expect(await members.getByRole("link", { name: "Open console" }).count()).toBe(3);
+      await page.waitForResponse(/accounts/);
+      await sees(region(page, "Verification"), "equal");
+      await page.reload();
+      await sees(region(page, "Verification"), "unknown: no response from eu1, eu2, eu3");
+      expect(await get("us1", "/admin/replication/lag")).toMatchObject({ lag_entries: null });
+    });
+  });
+
+  // These tests share two regions. The first three leave no conflict open, and the last kills one.
   describe("in two regions", () => {
     let cluster: RegionsCluster;
     const query = async (id: string, statement: string) => {
@@ -960,6 +1160,41 @@ describe("the console in Chromium", requires("chromium"), () => {
       await cluster.converged();
     });
 
+    it("shows what each region wrote, what will be stored, and where long values differ", async () => {
+      const text = "x".repeat(2_500);
+      await cluster.put("eu1", "gone", { v: 0, w: 0 });
+      await cluster.converged();
+      cluster.cut();
+      await cluster.request("eu1", "/nodes/gone", "PATCH", { properties: { v: 1 } });
+      await cluster.request("us1", "/nodes/gone", "PATCH", { properties: { v: 2, w: 5 } });
+      await cluster.request("us1", "/nodes/gone", "DELETE");
+      for (const id of ["eu1", "us1"]) await cluster.put(id, "long", { text: text + id });
+      cluster.heal();
+      await cluster.converged();
+      const page = await browser.open(`${cluster.node("eu1").url}/#conflicts`);
+      const life = page.getByRole("article", { name: "n:gone/life" });
+      const written = ['["X"]', "1", "5 (written by us)"];
+      await life.waitFor();
+      expect(await life.getByRole("definition").allTextContents()).toEqual(written);
+      await button(life, "Keep the version of eu").click();
+      expect(await page.getByRole("dialog").locator("pre").textContent()).toBe(
+        "The node, with its relationships, is kept: (:X {v: 1, w: 5})",
+      );
+      await confirm(page, "Resolve");
+      await cluster.waitForProperties("us1", "gone", { v: 1, w: 5 });
+
+      const long = page.getByRole("article", { name: "n:long" });
+      expect((await long.locator("mark").allTextContents()).sort()).toEqual(["eu", "us"]);
+      await button(long, "Show the whole value").first().click();
+      await sees(long, text);
+
+      await page.getByRole("tab", { name: "Resolved" }).click();
+      await sees(life, "resolved by eu");
+      expect((await life.getByRole("definition").allTextContents()).slice(0, 3)).toEqual(written);
+      await query("eu1", "MATCH (n) DELETE n");
+      await cluster.converged();
+    });
+
     it("names the entity of each conflict, and links to it", async () => {
       await query(
         "eu1",
@@ -996,7 +1231,7 @@ describe("the console in Chromium", requires("chromium"), () => {
       await sees(region(page, "Result"), "KNOWS");
     });
 
-    it("offers no choice where nothing is undone, and names both entities of a violation", async () => {
+    it("offers no choice where nothing is undone, and names the entities of a violation and an absent region", async () => {
       await query("eu1", "CREATE CONSTRAINT FOR (u:User) REQUIRE u.email IS UNIQUE");
       await query(
         "eu1",
@@ -1030,10 +1265,14 @@ describe("the console in Chromium", requires("chromium"), () => {
       await confirm(page, "Resolve");
       await card("Lamp").waitFor({ state: "detached" });
       expect(await query("eu1", "MATCH (i:Item) RETURN i.stock")).toEqual([[-1]]);
+
+      expect(await page.getByText("is not in contact").count()).toBe(0);
+      await cluster.kill("us1");
+      await sees(page, "Region us is not in contact.");
     });
   });
 
-  it("compares a salvaged write with the current value, and replays it", async () => {
+  it("compares a salvaged write with the current value, replays it, and keeps listing a refused one", async () => {
     const pair = await HaPair.make(path.join(folder, "pair"), {
       named: true,
       witness: true,
@@ -1042,9 +1281,12 @@ describe("the console in Chromium", requires("chromium"), () => {
     onTestFinished(() => pair.close());
     const put = (id: string, city: string) =>
       httpRequest(`${pair.node(id).url}/nodes/ada`, "PUT", { properties: { city } });
+    const create = (id: string) =>
+      httpRequest(`${pair.node(id).url}/nodes/bob`, "PUT", {}, { "if-none-match": "*" });
     await pair.startBoth();
     await pair.kill("b");
     expect((await put("a", "Turin")).status).toBe(201);
+    await create("a");
     await pair.kill("a");
     await pair.launch("b");
     const force = { force: true, others_stopped: true };
@@ -1055,6 +1297,7 @@ describe("the console in Chromium", requires("chromium"), () => {
     );
     await pair.leads("b");
     await put("b", "London");
+    await create("b");
     await pair.launch("a");
     await pair.streams("a");
 
@@ -1064,7 +1307,7 @@ describe("the console in Chromium", requires("chromium"), () => {
     await sees(page, '"London"');
     await button(page, "Replay").click();
     // On a loaded machine a replay can time out. The dialog then stays open, and a retry is safe.
-    const report = page.getByText(/^(1 applied, 0|0 applied, 1) already there, 0 refused$/);
+    const report = page.getByText(/^(1 applied, 0|0 applied, 1) already there, 1 refused$/);
     await until("the file is replayed", async () => {
       const replay = button(page.getByRole("dialog"), "Replay");
       await replay.click({ timeout: 500 }).catch(() => {});
@@ -1073,6 +1316,12 @@ describe("the console in Chromium", requires("chromium"), () => {
     expect((await httpRequest(`${pair.node("b").url}/nodes/ada`)).body.properties).toEqual({
       city: "Turin",
     });
+    await page.reload();
+    await sees(page, "The last replay refused 1 write");
+    await sees(page, /^Entry \d+: .*bob/);
+    const [{ id }] = (await httpRequest(`${pair.node("a").url}/admin/salvage`)).body.files;
+    const shown = await run(["salvage", "show", id, "--endpoint", pair.node("a").url]);
+    expect(shown.out).toMatch(/the replay refused it: .*bob/);
     await button(page, "Discard").click();
     await confirm(page, "Discard");
     await sees(page, "No salvage files on a");

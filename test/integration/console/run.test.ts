@@ -54,11 +54,33 @@ it(
       members,
       new RegExp(`${other.id} did not keep the leadership.*The application serves`),
     );
+    await sees(
+      region(page, "Timeline"),
+      new RegExp(`moved the leadership: the application does not serve on ${other.id}: .*code 1`),
+    );
     await sees(card(other), /^not ready$/);
     await button(card(other), "Make leader").click();
     await sees(page.getByRole("dialog"), `The application is not ready on ${other.id}`);
     expect(await follower.ctl("transfer-leader", other.id)).toContain(
       "is leader now, but the application is not ready there",
+    );
+
+    // From here, this is the same as being cut off.
+    await button(page.getByRole("dialog"), "Cancel").click();
+    await Promise.all([leader, other].map((server) => server.current.signal("SIGKILL")));
+    await sees(members, "the application may serve elsewhere; that is unknown here");
+    await sees(card(follower).locator(".facts div", { hasText: "File lag" }), "unknown");
+    expect(await members.getByRole("link", { name: "Open console" }).count()).toBe(2);
+    const { application } = await (await follower.admin("/cluster/status")).json();
+    expect(application.serving).toBeNull();
+    const alone = await follower.ctl("status");
+    expect(alone).toMatch(/^application +may serve elsewhere/m);
+    expect(alone).toMatch(/^files +1, 5 bytes; lag unknown/m);
+    expect(alone).toMatch(/^lag +unknown/m);
+    expect(alone).toMatch(new RegExp(`^${other.id} +\\S+ +\\w+ +unknown `, "m"));
+    expect(alone).toContain(`${other.id} is out of this node's reach`);
+    expect(alone).toMatch(
+      new RegExp(`^others +unknown .*${other.settings.NORNICDB_ADMIN_ADDR}`, "m"),
     );
     expect(browser.incidents).toEqual([]);
   },

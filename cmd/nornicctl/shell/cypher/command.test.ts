@@ -89,6 +89,19 @@ it("preserves parameter types and evaluates expressions", async () => {
   expect([wrong.exit, wrong.err]).toEqual([64, expect.stringContaining("the name is missing")]);
 });
 
+it("reads a quoted :param as a string, and runs nothing that has two readings", async () => {
+  const plain = (script: string) => cypher(["--format", "plain"], script);
+  expect((await plain(":param name='Ada'\nRETURN $name;")).out).toBe("Ada\n");
+  for (const [script, reason] of [
+    [":param a=1; RETURN $a", "after the semicolon"],
+    [":begin\nMATCH (n) SET n:Checked\n:commit", ":commit on line 3 may be a command or a label"],
+    ["MATCH (n) SET n:Checked\n:exit", ":exit on line 2 may be a command or a label"],
+    [":begin CREATE (:Checked);\n:commit", ":begin takes no argument"],
+  ])
+    expect(await plain(script)).toMatchObject({ exit: 64, err: expect.stringContaining(reason) });
+  expect((await plain("MATCH (n:Checked) RETURN count(n)")).out).toBe("0\n");
+});
+
 it("stops at the first failing statement and reports its position", async () => {
   const script = "CREATE (:Step {n: 1});\n\nMATCH (n RETURN n;\nCREATE (:Step {n: 2});\n";
   const { exit, out, err } = await cypher([], script);

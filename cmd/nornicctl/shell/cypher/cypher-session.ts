@@ -5,6 +5,7 @@ import {
   type ShellInput,
 } from "../../../../pkg/database/transfer/script/cypher-splitter.ts";
 import {
+  parameterArgument,
   parameterMap,
   SCHEMA_STATEMENTS,
   splitCommand,
@@ -61,7 +62,8 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
   }
 
   /** @throws Failure; a failed statement also rolls back the open transaction */
-  async run({ kind, text }: ShellInput): Promise<void> {
+  async run({ kind, text, ambiguity }: ShellInput): Promise<void> {
+    if (ambiguity !== undefined) throw usageError(ambiguity.reason, ambiguity.hint);
     const wasOpen = this.isInTransaction;
     try {
       if (kind === "statement") await this.#runStatement(text);
@@ -159,8 +161,10 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
     const [given, argument] = splitCommand(text);
     const name = given === ":params" ? ":param" : given.replace(/^:use$/i, ":use");
     const command = Object.hasOwn(this.#commands, name) ? this.#commands[name] : undefined;
-    if (command !== undefined) return command.run(argument);
-    throw unknownCommand(name);
+    if (command === undefined) throw unknownCommand(name);
+    if (command.usage === "" && argument !== "" && !/^;?\s*\/\//.test(argument))
+      throw usageError(`${name} takes no argument here`, "put each command on its own line");
+    return command.run(argument);
   }
 
   readonly #commands: Readonly<Record<string, ShellCommand>> = {
@@ -195,7 +199,9 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
     ":param": {
       usage: "[name=value | name => expression | {map} | clear]",
       help: "sets a parameter; without an argument, lists the parameters",
-      run: async (argument) => {
+      run: async (given) => {
+        const argument = parameterArgument(given);
+        if (typeof argument !== "string") throw usageError(argument.reason, argument.hint);
         if (argument === "clear") this.#parameters.clear();
         else if (argument !== "") await this.setParameter(argument);
         else
@@ -208,8 +214,7 @@ export class CypherSession extends ShellSession<ShellInput, CypherStatementSplit
     ":schema": {
       usage: "",
       help: "lists the labels, relationship types, indexes and constraints",
-      run: async (argument) => {
-        if (argument !== "") throw usageError(":schema takes no argument here", ":schema");
+      run: async () => {
         for (const statement of Object.values(SCHEMA_STATEMENTS))
           await this.#runStatement(statement);
         return "";

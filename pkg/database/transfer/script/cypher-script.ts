@@ -86,6 +86,7 @@ function* inputsOf(
   depth: number,
 ): Generator<ShellInput & ScriptStatement> {
   for (const one of splitScript(input)) {
+    if (one.ambiguity) throw inputError(input.path, one.ambiguity.reason, one.ambiguity.hint);
     const [name, argument] = one.kind === "command" ? splitCommand(one.text) : ["", ""];
     if (name !== ":source") yield { ...one, file: input.path };
     else if (depth === SOURCE_DEPTH_MAX)

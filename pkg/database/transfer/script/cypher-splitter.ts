@@ -1,4 +1,5 @@
 import { StringBuilder } from "../../../base/string-builder.ts";
+import { type Ambiguity, commandOnLine } from "./shell-commands.ts";
 
 /** One unit of input: a statement without its semicolon, or a command such as `:begin`. */
 export interface ShellInput {
@@ -8,6 +9,8 @@ export interface ShellInput {
   readonly oneLine: string;
   /** The 1-based input line on which `text` begins. */
   readonly line: number;
+  /** Set if the input has two readings. It must not run. */
+  readonly ambiguity?: Ambiguity;
 }
 
 type LexerState = "code" | "'" | '"' | "`" | "comment";
@@ -101,6 +104,9 @@ export class CypherStatementSplitter {
       this.#text.add(`${line}\n`);
       return this.#command.depth > 0 ? [] : this.end();
     }
+    const command = this.#hasCode && this.#lexer.state === "code" && commandOnLine(line);
+    // Inside brackets, it can only be a label, a type or the value of a map.
+    if (command && depthOf(this.open) === 0) return this.#endAmbiguous(line, command);
     const inputs: ShellInput[] = [];
     let start = 0;
     for (const [code, semicolonAt] of this.#lexer.parts(line)) {
@@ -112,6 +118,16 @@ export class CypherStatementSplitter {
     }
     this.#text.add(`${line.slice(start)}\n`);
     return inputs;
+  }
+
+  #endAmbiguous(line: string, command: string): readonly ShellInput[] {
+    const name = command.slice(1);
+    const ambiguity = {
+      reason: `${command} on line ${this.#line} may be a command or a label, because the statement before it has no semicolon`,
+      hint: `end that statement with a semicolon, or write the label as :\`${name}\``,
+    };
+    this.#text.add(line);
+    return this.end().map((input) => ({ ...input, ambiguity }));
   }
 
   /** Flushes the pending statement, which needs no semicolon at the end of the input. */
@@ -137,5 +153,5 @@ export class CypherStatementSplitter {
 /** The brackets that a line opens, less those that it closes. */
 function depthOf(line: string): number {
   const code = line.replace(/'(?:\\.|[^'\\])*'|"(?:\\.|[^"\\])*"|`[^`]*`|\/\/.*/g, "");
-  return code.replace(/[^{[]/g, "").length - code.replace(/[^}\]]/g, "").length;
+  return code.replace(/[^{[(]/g, "").length - code.replace(/[^}\])]/g, "").length;
 }
