@@ -3,7 +3,7 @@ import { readdirSync } from "node:fs";
 import { availableParallelism } from "node:os";
 import path from "node:path";
 import { SHORT_CHAOS } from "./chaos-sizes.mjs";
-import { INTEGRATION_PARTS, LONG_FILES } from "./integration-parts.mjs";
+import { INTEGRATION_PARTS } from "./integration-parts.mjs";
 
 /**
  * @typedef {object} Step
@@ -19,8 +19,6 @@ import { INTEGRATION_PARTS, LONG_FILES } from "./integration-parts.mjs";
  * @property {string[]} [files] - the tests or programs of a step that is not divisible. It runs
  *   whole after a change that selects one of them
  * @property {boolean} [isAlwaysAffected] - runs whole after any change
- * @property {Step} [abridged] - replaces it if one machine runs every step for every file
- * @property {string[]} [omittedFiles] - each is reported as one skipped test
  */
 
 /** Tests of real servers spend about a third of their time waiting for timeouts. */
@@ -50,11 +48,7 @@ const integrationPart = (whole, part) => ({
   ...whole,
   name: `${whole.name}/${part}`,
   environment: { ...whole.environment, INTEGRATION_PART: part },
-  abridged: undefined,
 });
-
-const INTEGRATION = serverTests("integration");
-const ABRIDGED = { ...integrationPart(INTEGRATION, "abridged"), omittedFiles: LONG_FILES };
 
 const installed = (name, args, files = ["tools/try-package.mjs"]) => ({
   name,
@@ -75,7 +69,7 @@ export const CHECK_STEPS = [
   serverTests("scenario"),
   serverTests("guarantees"),
   serverTests("compat"),
-  { ...INTEGRATION, abridged: ABRIDGED },
+  serverTests("integration"),
   slowTests("unit"),
   { ...slowTests("simulation"), isBackground: true },
   chaosStep("responses", { ROUNDS: 1, only: "raft" }),

@@ -17,7 +17,7 @@ import { fileURLToPath } from "node:url";
 import { filesBetween, snapshotTree } from "./checkout-trees.mjs";
 import { npmCommand } from "./programs.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
-import { formatSkips, NO_REASON, NOT_SELECTED, OMITTED_FILE, readSkips } from "./skipped-tests.mjs";
+import { formatSkips, NO_REASON, NOT_SELECTED, readSkips } from "./skipped-tests.mjs";
 
 const SUMMARY_REPORTER = fileURLToPath(new URL("./summary-reporter.mjs", import.meta.url));
 const REPORTERS = ["default", "json", SUMMARY_REPORTER].map((name) => `--reporter=${name}`);
@@ -174,8 +174,6 @@ async function runStep(step, { cwd, env: inherited }, folder) {
   const skips = readSkips(env.TEST_SKIPS).map((skip) =>
     skip.reason === NOT_SELECTED ? { ...skip, reason: filterReason } : skip,
   );
-  for (const file of step.omittedFiles ?? [])
-    skips.push({ file, title: "the whole file", reason: OMITTED_FILE });
   const unexplained = skips
     .filter(({ reason }) => reason === NO_REASON)
     .map(({ file, title }) => `${file}: ${title}: ${NO_REASON}`);

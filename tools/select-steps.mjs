@@ -32,11 +32,9 @@ export function selectSteps(all, args, root) {
   let steps = all.filter(
     (step) => positionals.length === 0 || positionals.some((word) => selects(word, step)),
   );
-  const isOfChange = values.changed || values.since !== undefined;
-  if (isOfChange) steps = affectedBy(changedFiles(root, values.since ?? "HEAD"), steps, root);
+  if (values.changed || values.since !== undefined)
+    steps = affectedBy(changedFiles(root, values.since ?? "HEAD"), steps, root);
   if (values.shard !== undefined) steps = shardOf(steps, values.shard);
-  else if (!isOfChange && positionals.length === 0)
-    steps = steps.map((step) => step.abridged ?? step);
   return { ...values, steps };
 }
 

@@ -5,7 +5,6 @@ import { appendFileSync, existsSync, readFileSync } from "node:fs";
 
 export const NOT_SELECTED = "the title does not match the pattern of -t";
 export const NO_REASON = "skipped without a reason";
-export const OMITTED_FILE = "a long file, counted once: needs npm run check -- integration";
 
 /** Appends, because a step can start vitest several times. @param {Skip[]} skips */
 export function appendSkips(file, skips) {

@@ -6,7 +6,7 @@ import { REPETITIONS } from "../test/harness/repetitions.ts";
 import { repetitionsAmong } from "../test/harness/skip-repetitions.ts";
 import { AREAS, filtersFor, LIBRARY } from "./changed-tests.mjs";
 import { CHECK_STEPS, laneOf, releaseSteps } from "./check-steps.mjs";
-import { INTEGRATION_PARTS, LONG_FILES } from "./integration-parts.mjs";
+import { INTEGRATION_PARTS } from "./integration-parts.mjs";
 import { affectedBy, selectSteps } from "./select-steps.mjs";
 import { RecordedSequencer } from "./test-sequencer.mjs";
 import { BUDGET_SECONDS, balancedShards, budgetExcess } from "./test-times.mjs";
@@ -55,21 +55,13 @@ it("the budget of the tests' CPU time names the costliest files once it is excee
   );
 });
 
-describe("the long integration files", () => {
-  const integrationOf = (steps, ...args: string[]) =>
-    selectSteps(steps, args, ROOT).steps.filter(({ name }) => name.startsWith("integration"));
-  const partsOf = (steps, ...args: string[]) =>
-    integrationOf(steps, ...args).map(({ environment }) => environment?.INTEGRATION_PART ?? "all");
-
-  it("exist", () => expect(LONG_FILES.filter((file) => !FILES.includes(file))).toEqual([]));
-
-  it("are omitted only by a whole check on one machine, which reports them", () => {
-    expect(partsOf(CHECK_STEPS)).toEqual(["abridged"]);
-    expect(integrationOf(CHECK_STEPS)[0].omittedFiles).toEqual(LONG_FILES);
-    expect(partsOf(CHECK_STEPS, "integration")).toEqual(["all"]);
-    expect(partsOf(CHECK_STEPS, "--shard=1/4")).toEqual(["all"]);
-    expect(partsOf(releaseSteps(ROOT, false))).toEqual(INTEGRATION_PARTS);
-  });
+it("runs the integration tests whole in a check, and in parts in a release check", () => {
+  const partsOf = (steps) =>
+    selectSteps(steps, [], ROOT)
+      .steps.filter(({ name }) => name.startsWith("integration"))
+      .map(({ environment }) => environment?.INTEGRATION_PART ?? "all");
+  expect(partsOf(CHECK_STEPS)).toEqual(["all"]);
+  expect(partsOf(releaseSteps(ROOT, false))).toEqual(INTEGRATION_PARTS);
 });
 
 describe("a change", () => {

@@ -60,7 +60,7 @@ it.each([
     mode: "ha_standby",
     fault: "transfer",
     invariant: "call order",
-    first: 52,
+    first: 116,
     plant: () => override(ROUTING_RULES, { continuesChain: () => true, isOvertaken: () => false }),
   },
   {
@@ -68,7 +68,7 @@ it.each([
     mode: "ha_standby",
     fault: "transfer",
     invariant: "read availability",
-    first: 3,
+    first: 4,
     plant: () => override(ROUTING_RULES, { retriesRead: () => false }),
   },
   {
@@ -92,7 +92,7 @@ it.each([
     mode: "ha_standby",
     fault: "rolling restart",
     invariant: "planned stop",
-    first: 1,
+    first: 11,
     plant: () => override(PAIR_RULES, { isLostAtOnce: () => false }),
   },
 ] as const)("the callers expose $title", async ({ mode, fault, invariant, first, plant }) => {
