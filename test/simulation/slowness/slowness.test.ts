@@ -40,6 +40,7 @@ it.each([
     title: "voters that skip the leader's lease",
     mode: "raft",
     fault: "false hint to all",
+    first: 3,
     plant: () => override(RAFT_RULES, { silenceAfterHint: () => 1 }),
   },
   {

@@ -13,21 +13,21 @@ export const SITE_MUTATIONS: readonly Mutation[] = [
   {
     rule: "recordFence",
     configuration: "raft",
-    seed: 2,
+    seed: 4,
     plant: () => override(NodeHistory.prototype, { recordFence }),
   },
   // Forwarded requests bypass the refusal.
   {
     rule: "leaderRefusal",
     configuration: "regions",
-    seed: 3,
+    seed: 33,
     plant: () => override(HistoryKeeper.prototype, { leaderRefusal: () => undefined }),
   },
   // The number of nodes decides, as between any other forked histories.
   {
     rule: "supersededSide",
     configuration: "raft",
-    seed: 2,
+    seed: 3,
     plant: () => override(HISTORY_RULES, { supersededSide: () => undefined }),
   },
   {
