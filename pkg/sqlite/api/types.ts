@@ -116,10 +116,7 @@ export interface SqliteDatabase<Functions extends TransactionFunctions = Transac
   readonly version: number;
   /** Runs a read-only statement on this node's file, in the calling thread. */
   query<R = Row>(sql: string, params?: SqlParams, options?: QueryOptions): Promise<R[]>;
-  /**
-   * As for every node; the setup is `from` and `migrations`, for which statements wait too. Without
-   * options, a node that is set up waits at most 3 s for a leader, because it can serve local reads.
-   */
+  /** As for every node; the setup is `from` and `migrations`, for which statements wait too. */
   ready(options?: ReadyOptions): Promise<void>;
   /** Streams the committed writes. Pass the last event as `after` to resume, on any node. */
   watch<View = undefined>(
