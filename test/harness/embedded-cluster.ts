@@ -21,6 +21,12 @@ export const FAST_RECONNECT = {
   NORNICDB_CLUSTER_HA_MAX_RECONNECT_BACKOFF: "200ms",
 };
 
+/** The threads that `placement.ts` has chosen for the current test file. */
+export function placedThreads(): Environment {
+  const { NORNICDB_CLUSTER_THREADS } = process.env;
+  return NORNICDB_CLUSTER_THREADS === undefined ? {} : { NORNICDB_CLUSTER_THREADS };
+}
+
 /** The environment of each node of a loopback cluster. The data is deleted after the test. */
 export async function clusterEnvironments(
   mode: EmbeddedMode,
@@ -32,11 +38,10 @@ export async function clusterEnvironments(
   const addresses = await loopbackAddresses(ids);
   const address = (id: string) => addresses.get(id) as string;
   const topology = { mode, voters: ids, members: ids };
-  const { NORNICDB_CLUSTER_THREADS } = process.env;
   return ids.map((id) => ({
     ...nodeEnvironment(topology, id, path.join(home, id), address),
     ...(mode === "ha_standby" && FAST_RECONNECT),
-    ...(NORNICDB_CLUSTER_THREADS !== undefined && { NORNICDB_CLUSTER_THREADS }),
+    ...placedThreads(),
     ...settings,
   }));
 }
@@ -59,6 +64,7 @@ export async function regionEnvironments(
   return regions.map((id) => ({
     ...nodeEnvironment(topology, id, path.join(home, id), (one) => addresses.get(one) as string),
     NORNICDB_CLUSTER_CROSS_REGION_BATCH_TIMEOUT: "20ms",
+    ...placedThreads(),
     ...settings,
   }));
 }

@@ -121,11 +121,12 @@ export function needsProcesses(): void {
 }
 
 /** @returns undefined if the node needs a process, or its settings would end one at once */
-export function startInProcess({ environment = {} }: ProcessOptions): Spawned | undefined {
+export function startInProcess(options: ProcessOptions): Spawned | undefined {
+  const inherited = Object.entries(process.env).filter(([name]) => name.startsWith("NORNICDB_"));
+  const environment = { ...Object.fromEntries(inherited), ...options.environment };
   if (isSuspended || Object.keys(environment).some((name) => NEEDS_PROCESS.test(name)))
     return undefined;
   const env = {
-    NORNICDB_CLUSTER_THREADS: "single",
     NORNICDB_HTTP_ADDR: "127.0.0.1:0",
     NORNICDB_BOLT_ENABLED: "false",
     ...environment,

@@ -3,7 +3,7 @@ import { tmpdir } from "node:os";
 import path from "node:path";
 import { onTestFinished } from "vitest";
 import type { SqliteHandle, SqliteOptions } from "../../../pkg/api/sqlite.ts";
-import { type LogLine, recordingLogger } from "../../harness/embedded-cluster.ts";
+import { type LogLine, placedThreads, recordingLogger } from "../../harness/embedded-cluster.ts";
 import { bundleUrl } from "../../harness/nornicd.ts";
 
 export const BUILT = new URL(".", bundleUrl("sqlite"));
@@ -23,7 +23,8 @@ export type TestDatabase = SqliteHandle<Record<string, (tx: unknown, args: any) 
 
 /** Opens a node that is closed after the test. */
 export async function open(options: SqliteOptions, lines: LogLine[] = []): Promise<TestDatabase> {
-  const db = await sqlite.openSqlite({ env: {}, logger: recordingLogger(lines), ...options });
+  const env = { ...placedThreads(), ...options.env };
+  const db = await sqlite.openSqlite({ logger: recordingLogger(lines), ...options, env });
   onTestFinished(() => db.close().catch(() => {}));
   await db.ready();
   return db;
