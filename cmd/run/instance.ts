@@ -30,6 +30,8 @@ export interface InstanceDeps {
   readonly logger: Logger;
   readonly facts: InstanceFacts;
   readonly variables: Readonly<Record<string, string>>;
+  /** What the kernel lets it write. Undefined if it is not restricted. */
+  readonly granted: readonly string[] | undefined;
   defect(): Observation["defect"];
 }
 
@@ -63,7 +65,7 @@ export class CommandInstance implements Instance {
       ...deps.variables,
       ...this.#output?.env,
     };
-    this.#processes = startCommand(command, variables);
+    this.#processes = startCommand(command, variables, { granted: deps.granted });
     this.exited = this.#processes.exited.then((exit) => ({
       isSuccess: "code" in exit && exit.code === 0 && this.#failure === undefined,
       text: this.#failure ? `was ended (${this.#failure})` : describeExit(exit),

@@ -70,16 +70,17 @@ export class CommandLauncher implements Launcher {
     await this.#lists.admit(term, files.service, () => files.prepare(term, signal));
     await this.#release?.beforeInstance();
     this.#hadDefect = this.#defect() !== undefined && (await this.#deps.hasTables());
+    await files.confine(signal);
   }
 
   start(term: number | undefined): CommandInstance {
     const { hosted, files, options, logger } = this.#deps;
     const facts = new InstanceFacts(this.#local("instance"), this.#file);
     const defect = (): Observation["defect"] => this.#defect();
-    const variables = files.watchUnlisted();
+    const { variables, granted } = files.watchUnlisted();
     this.#release?.onInstanceStarted();
     this.instance = new CommandInstance(
-      { clients: hosted.clients, files, options, logger, facts, variables, defect },
+      { clients: hosted.clients, files, options, logger, facts, variables, granted, defect },
       term,
     );
     files.onInstanceStarted(this.instance);

@@ -1,3 +1,4 @@
+import { underLandlock } from "../../pkg/runtime/node/landlock.ts";
 import {
   type ProcessExit,
   ProcessGroup,
@@ -5,18 +6,21 @@ import {
 } from "../../pkg/runtime/node/process-group.ts";
 import { withPreload } from "../../pkg/wiring/sqlite/preload-option.ts";
 
+interface StartOptions extends ProcessGroupOptions {
+  /** If set, the kernel refuses every write to another path. */
+  readonly granted?: readonly string[] | undefined;
+}
+
 /** Starts the command with the preload, which every Node.js process below it inherits. */
 export function startCommand(
   command: readonly string[],
   variables: Readonly<Record<string, string>>,
-  options?: ProcessGroupOptions,
+  { granted, ...options }: StartOptions = {},
 ): ProcessGroup {
-  const env = { ...process.env, ...variables };
-  return new ProcessGroup(
-    command,
-    { ...env, NODE_OPTIONS: withPreload(env.NODE_OPTIONS) },
-    options,
-  );
+  const given = { ...process.env, ...variables };
+  const env = { ...given, NODE_OPTIONS: withPreload(given.NODE_OPTIONS) };
+  const [program, environment] = granted ? underLandlock(granted, command, env) : [command, env];
+  return new ProcessGroup(program, environment, options);
 }
 
 /** Continues a sentence whose subject is the command. */

@@ -87,7 +87,7 @@ export const SETTINGS = {
   ),
   local_files: optional(
     list(path),
-    "Files and directories that the application may write, and that stay on their machine, also below one in `files`. `*` matches any text, and a pattern without a slash a name anywhere. `/` is everything outside `files`.",
+    "Files and directories that the application may write, and that stay on their machine. `*` matches any text, and a pattern without a slash a name anywhere outside `files`. Inside such a directory, begin with it, as in `data/*.log`. `/` is everything outside `files`.",
   ),
   lock_timeout: setting(
     duration({ minMs: 0, maxMs: DAY }),

@@ -55,8 +55,10 @@ export const FILE_LIMITS = {
   seedResponseMs: 5_000,
   /** The files of a path that a member names when the members compare their disks. */
   inventoryFilesMax: 1_000,
-  /** The scan for files that are not listed. */
-  scannedEntriesMax: 20_000,
+  /** The directories of one tree that are watched for unlisted writes, by its place. */
+  watchedMax: { inside: 20_000, outside: 1_000 },
+  /** The unlisted files of a member that `doctor` compares with the others. */
+  comparedFilesMax: 10_000,
   /** The directories with unlisted writes that are recorded, and the files of each. */
   unlistedKeptMax: 200,
 } as const;

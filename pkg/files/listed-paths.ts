@@ -30,6 +30,10 @@ export class ListedPaths extends PathRules {
     return super.isLeftOut(file) || this.#isInNodeDirectory(file);
   }
 
+  override isUnlisted(file: string, isDatabase = false): boolean {
+    return super.isUnlisted(file, isDatabase) && !this.#isInNodeDirectory(file);
+  }
+
   /** The data directory may also hold the application's files. */
   #isInNodeDirectory(file: string): boolean {
     const [dataDir, replicationDir] = [this.#dataDir, this.#replicationDir];

@@ -32,11 +32,14 @@ it.each<[file: string, local: string[], expected: string]>([
   ["key", [], "unlisted"],
   ["/scratch/home/.config/key", [], "unlisted"],
   ["/scratch/home/.cache/a", [], "local"],
-  ["/volume/state/deep/a.log", ["*.log"], "local"],
+  ["/volume/state/deep/a.log", ["*.log"], "listed"],
+  ["data/000003.log", ["*.log"], "listed"],
+  ["data/deep/a.log", ["data/*.log"], "local"],
+  ["deep/a.log", ["./*.log"], "local"],
   ["/elsewhere/a.log", ["*.log"], "local"],
   ["data/a.log.1", ["*.log"], "listed"],
   ["data/logs/a", ["logs"], "listed"],
-  ["data/a.log", ["./*.log"], "local"],
+  ["data/a.log", ["./*.log"], "listed"],
   ["/volume/state/a.log", ["./*.log"], "listed"],
   ["key", ["app*"], "unlisted"],
   ["data/cache.db-wal", ["data/cache.db"], "local"],
@@ -53,4 +56,12 @@ it.each<[file: string, local: string[], expected: string]>([
 it("a listed path inside a local one is replicated", () => {
   const listed = ["/scratch/state", "node_modules/app/data"];
   for (const root of listed) expect(classify(`${root}/a`, { listed })).toBe("listed");
+});
+
+it("a database below the working directory is local only by a setting", () => {
+  const isUnlisted = (file: string, local: string[] = []) =>
+    new ListedPaths({ ...SETTINGS, local }).isUnlisted(file, true);
+  const installed = "/scratch/app/node_modules/a/a.db";
+  expect([installed, "/scratch/a.db"].map((one) => isUnlisted(one))).toEqual([true, false]);
+  expect(isUnlisted(installed, ["node_modules/a"])).toBe(false);
 });

@@ -22,6 +22,8 @@ export interface FileSettings {
   readonly ownPaths: readonly string[];
   /** The mounts below listed paths that were read-only at the start. They are local. */
   readonly mounted?: readonly string[];
+  /** A standalone node that restores its backup on a new disk loses unlisted files, as a cluster does. */
+  readonly restoresIfEmpty?: boolean;
   readonly hasPlainBackup?: boolean;
   readonly home?: string;
   /** Absolute directories that are local without a setting. */
@@ -38,6 +40,11 @@ export interface ListedPath {
 export function isInside(file: string, directory: string): boolean {
   if (!file.startsWith(directory)) return false;
   return (file[directory.length] ?? path.sep) === path.sep || directory.endsWith(path.sep);
+}
+
+/** A local pattern without a slash, which matches a name anywhere outside the listed paths. */
+export function isNamePattern(given: string): boolean {
+  return given.includes("*") && !/[\\/]/.test(given);
 }
 
 const literal = (text: string): string => text.replace(/[^\w]/g, "\\$&");
@@ -59,6 +66,9 @@ export class PathRules {
   readonly roots: readonly ListedPath[];
   readonly #scopes: readonly (ListedPath & Scope)[];
   readonly #outside: Scope;
+  readonly #directory: string;
+  /** What the settings make local outside the listed paths, without the defaults. */
+  readonly #setLocal: RegExp;
   /** Every path that a setting or a default names. */
   readonly #named: readonly string[];
 
@@ -67,11 +77,10 @@ export class PathRules {
       canonicalPath(path.resolve(settings.directory, given));
     const directory = resolve(".");
     const database = settings.database ? [resolve(settings.database)] : [];
-    const isName = (given: string): boolean => given.includes("*") && !/[\\/]/.test(given);
     const names = settings.local
-      .filter(isName)
+      .filter(isNamePattern)
       .map((given) => given.split("*").map(literal).join(`[^${SEP}]*`) + END);
-    const local = settings.local.filter((given) => !isName(given)).map(resolve);
+    const local = settings.local.filter((given) => !isNamePattern(given)).map(resolve);
     const byDefault = [...(settings.localByDefault ?? []), "node_modules"].map(resolve);
     // An application that lives inside the temporary directory keeps its data there.
     const homes = [settings.home ?? ".", ...database.map(path.dirname)].map(resolve);
@@ -80,10 +89,8 @@ export class PathRules {
         .filter((one) => isInside(one, outer))
         .map((one) => `(?!${tree(one)})`)
         .join("");
-    const paths = [
-      ...local.map((one) => tree(one).replaceAll("\\*", ".*")),
-      ...byDefault.map((one) => exceptHomes(one) + tree(one)),
-    ];
+    const pattern = (one: string): string => tree(one).replaceAll("\\*", ".*");
+    const defaults = byDefault.map((one) => exceptHomes(one) + tree(one));
     const own = [
       ...[...settings.ownPaths.map(resolve), ...(settings.mounted ?? [])].map(tree),
       ...database.map(
@@ -93,7 +100,8 @@ export class PathRules {
     ];
     const below = (prefix: string, name: string): string => `${prefix}(?:.*${SEP})?${name}`;
     this.roots = settings.listed.map((name) => ({ name, absolute: resolve(name) }));
-    // What would make a whole listed path local applies only outside it.
+    // A setting applies inside a listed path only if it is spelled with it: `*.log` would also
+    // leave out the write-ahead log of LevelDB.
     this.#scopes = this.roots.map((root) => ({
       ...root,
       own: anyOf([
@@ -103,16 +111,19 @@ export class PathRules {
         tree(path.join(root.absolute, "lost+found")),
       ]),
       local: anyOf([
-        ...paths.filter((one) => !anyOf([one]).test(root.absolute)),
-        ...names
-          .filter((one) => !anyOf([one]).test(path.basename(root.absolute)))
-          .map((one) => below(start(root.absolute) + SEP, one)),
+        ...local
+          .filter((one) => one !== root.absolute && isInside(one, root.absolute))
+          .map(pattern),
+        ...defaults.filter((one) => !anyOf([one]).test(root.absolute)),
       ]),
     }));
     const fromDirectory = `(?:${start(directory)}${SEP}|(?!${tree(directory)}))`;
+    const named = [...local.map(pattern), ...names.map((one) => below(fromDirectory, one))];
+    this.#directory = directory;
+    this.#setLocal = anyOf(named);
     this.#outside = {
       own: anyOf([...own, below(fromDirectory, literal(OWN_PREFIX))]),
-      local: anyOf([...paths, ...names.map((one) => below(fromDirectory, one))]),
+      local: anyOf([...named, ...defaults]),
     };
     this.#named = [...this.roots.map((one) => one.absolute), ...database, ...local, ...byDefault];
   }
@@ -130,6 +141,14 @@ export class PathRules {
     // A side file is local exactly if its database is.
     const main = file.replace(SIDE_SUFFIX, "");
     return local.test(main) || (local.test(file) && !existsSync(main));
+  }
+
+  /** A database below the working directory is never local by a default, as one in `node_modules`. */
+  isUnlisted(file: string, isDatabase = false): boolean {
+    if (this.isListed(file)) return false;
+    if (!this.isLeftOut(file)) return true;
+    const isBelow = this.#directory !== path.sep && isInside(file, this.#directory);
+    return isDatabase && isBelow && !this.#outside.own.test(file) && !this.#setLocal.test(file);
   }
 
   /** Whether the directory must exist for a listed or local path to exist. */

@@ -214,13 +214,24 @@ export const PROBLEM_KINDS: Readonly<Record<ProblemCode, ProblemKind>> = {
   files_behind: { ...WARNING, remedy: WAIT },
   files_slow_database: {
     ...WARNING,
-    remedy: "have the application use WAL mode, or name the database in NORNICDB_SQLITE_FILE",
+    remedy:
+      "convert it on the leader: nornic-replication run --once -- sqlite3 FILE 'PRAGMA journal_mode=WAL'",
   },
   files_interrupted: { ...WARNING, remedy: "do as the message says" },
   files_near_limit: { ...WARNING, remedy: "delete files, or move them to shared storage" },
   files_set_aside: { ...WARNING, remedy: "see nornicctl files list --set-aside" },
   files_refused: UNLISTED,
   files_unlisted: UNLISTED,
+  files_differ: {
+    severity: "degraded",
+    remedy:
+      "list data in NORNICDB_FILES, copy what the application only reads to every member, and name the rest in NORNICDB_LOCAL_FILES",
+  },
+  files_unconfined: {
+    ...WARNING,
+    remedy:
+      "use Linux 5.19 or later with Landlock enabled, or make all other paths read-only, as the example unit and manifest do",
+  },
   files_unheld: { ...WARNING, remedy: "serve from a Node.js process that keeps NODE_OPTIONS" },
   files_unencrypted: { ...WARNING, remedy: "set NORNICDB_BACKUP_ENCRYPTION_KEY_FILE" },
   no_primary_region: { ...WARNING, remedy: "restart every voter with cluster.primary_region" },

@@ -78,6 +78,8 @@ export type ProblemCode =
   | "files_set_aside"
   | "files_refused"
   | "files_unlisted"
+  | "files_differ"
+  | "files_unconfined"
   | "files_unheld"
   | "files_unencrypted"
   | "no_primary_region"

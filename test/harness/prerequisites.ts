@@ -11,6 +11,7 @@ import { existsSync, readFileSync } from "node:fs";
 import { networkInterfaces } from "node:os";
 import path from "node:path";
 import type { TestContext, TestOptions } from "vitest";
+import { underLandlock } from "../../pkg/runtime/node/landlock.ts";
 import { ROOT } from "./nornicd.ts";
 import { postgresProgram } from "./peers/postgres-process.ts";
 import { PREVIOUS_RELEASE } from "./released-files.ts";
@@ -96,6 +97,13 @@ const PREREQUISITES = {
       Object.values(networkInterfaces())
         .flat()
         .some((one) => one?.address === "::1"),
+  },
+  landlock: {
+    description: "Landlock (Linux 5.19 or later)",
+    isMet: () => {
+      const [[program = "", ...args]] = underLandlock([], [], {});
+      return succeeds(program, ...args);
+    },
   },
   root: { description: "root", isMet: () => process.getuid?.() === 0 },
   // Root in an unprivileged container has neither.

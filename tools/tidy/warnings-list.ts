@@ -323,6 +323,12 @@ export const REFUSALS: readonly Refusal[] = [
     test: "FS-14 asks which copy is right at the first start",
   },
   {
+    warnings: ["files_unlisted"],
+    reason: "In a cluster, the kernel refuses the write, or the writer's connection is closed.",
+    file: "test/integration/sqlite/run-confined.test.ts",
+    test: "WR-5 an unlisted write in an opened tree is not acknowledged",
+  },
+  {
     warnings: ["file_failed"],
     reason: "The instance that made the change was ended, or the member starts none.",
     file: "test/integration/sqlite/files-member.test.ts",
@@ -485,8 +491,9 @@ export const KNOWN_GAPS: Readonly<Record<string, string>> = {
     "A primary region without remote regions that loses its disks starts empty.",
 
   // An application's files
-  files_unlisted:
-    "Only fs and the drivers are refused. A failover loses what a native module, another program or ATTACH wrote.",
+  "problem files_unconfined":
+    "Without Landlock, a failover loses what a native module or another program wrote outside the working directory.",
+  "problem files_differ": "A successor may lack code that was installed on one member only.",
   "problem files_unencrypted":
     "Without a key, the secrets among the listed files are readable in the backup.",
   sqlite_file_guarded: GUARD,

@@ -18,8 +18,9 @@ export interface NodeExamination {
 
 /** Collects the problems of a running node and of every other member. */
 export async function examineNode(client: Client): Promise<NodeExamination> {
-  // Only a node under `run` has this route, and what it finds is among the problems.
-  await client.json("/admin/files/scan", { method: "POST", body: {} }).catch(() => {});
+  // Only a node under `run` has this route.
+  const scan = await client.json("/admin/files/scan", { method: "POST", body: {} }).catch(() => {});
+  const ofFiles = list(scan?.problems) as unknown as HealthProblem[];
   const health = object((await client.json("/health", { alsoOk: [503] })).replication);
   if (health.node_id === undefined) throw unexpected(client, "/health");
   const own = ownReport(health);
@@ -27,7 +28,7 @@ export async function examineNode(client: Client): Promise<NodeExamination> {
   if (own.state === "failed") return { health, problems: own.problems ?? [] };
   const [failed] = list((await client.json("/readyz/storage", { alsoOk: [503] })).failed);
   const ofStore = problemIf("storage_unresponsive", failed && `the store: ${show(failed.reason)}`);
-  return { health, problems: [...ofStore, ...(await withMembers(client, own))] };
+  return { health, problems: [...ofStore, ...(await withMembers(client, own)), ...ofFiles] };
 }
 
 async function withMembers(

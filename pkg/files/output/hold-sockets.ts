@@ -1,6 +1,7 @@
 /** Sends the writes of every connection through a `SocketQueue`. */
 
 import type { ChildProcess } from "node:child_process";
+import { subscribe } from "node:diagnostics_channel";
 import type { EventEmitter } from "node:events";
 import { Socket } from "node:net";
 import { Duplex } from "node:stream";
@@ -17,6 +18,7 @@ import {
 
 /** On a handle. */
 const QUEUE = Symbol("held output");
+const SWEEP_SIZE_MIN = 64;
 const pipesToChildren = new WeakSet<object>();
 
 type HeldHandle = StreamHandle & { [QUEUE]?: SocketQueue };
@@ -55,6 +57,7 @@ export function holdSockets(link: OutputLink): boolean {
     );
   };
   followPassedSockets(link);
+  closeAtReset(link);
   orderTlsAfterPlainText();
   routeHttp2ThroughSockets();
   if (!isMainThread || process.send !== undefined) delayCallbacks(queues);
@@ -83,6 +86,35 @@ function delayCallbacks(queues: WeakMap<Socket, SocketQueue>): void {
       };
     const given = args.map((one) => (typeof one === "function" ? delayed(one as Callback) : one));
     return Reflect.apply(write, this, given);
+  };
+}
+
+/** WR-5: the request that has made an unlisted write may not have begun its response. */
+function closeAtReset(link: OutputLink): void {
+  const open = new Set<Socket>();
+  let sizeAtSweep = 0;
+  const add = (socket: unknown): void => {
+    if (!(socket instanceof Socket) || open.has(socket)) return;
+    open.add(socket);
+    if (open.size < 2 * sizeAtSweep + SWEEP_SIZE_MIN) return;
+    // A socket that has passed to another process has no event `close`.
+    for (const one of open)
+      if (one !== socket && !(one as SocketInternals)._handle) open.delete(one);
+    sizeAtSweep = open.size;
+  };
+  for (const channel of ["net.server.socket", "net.client.socket"])
+    subscribe(channel, (message) => add(Object(message).socket));
+  // Unlike a listener for `message`, this does not keep the channel open.
+  if (process.send !== undefined) {
+    const apply = (emit: typeof process.emit, self: unknown, args: unknown[]): unknown => {
+      if (args[0] === "message") add(args[2]);
+      return Reflect.apply(emit, self, args);
+    };
+    process.emit = new Proxy(process.emit, { apply });
+  }
+  link.onReset = () => {
+    for (const socket of open) socket.destroy();
+    open.clear();
   };
 }
 

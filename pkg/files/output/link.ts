@@ -19,6 +19,8 @@ import {
 export interface Waiter {
   /** Decides the output of this ticket. */
   onBarrier(ticket: number, failure: string | undefined): void;
+  /** WR-5: its output must never be sent. */
+  onReset?(cause: string): void;
 }
 
 interface PipeHandle {
@@ -35,6 +37,8 @@ const READ_BYTES = 4096;
 export class OutputLink {
   /** The event loop will not run again. */
   isExiting = false;
+  /** Closes the connections that have no held output. */
+  onReset = (): void => {};
   readonly #buffer = Buffer.allocUnsafeSlow(READ_BYTES);
   readonly #text = new StringDecoder();
   readonly #decode = lineDecoder<NodeMessage>((message) => this.#onMessage(message));
@@ -168,6 +172,10 @@ export class OutputLink {
     if (message[0] === "stage") {
       this.#stages.get(message[1])?.();
       this.#stages.delete(message[1]);
+    } else if (message[0] === "reset") {
+      for (const waiters of [...this.#asked, this.#next])
+        for (const waiter of waiters) waiter.onReset?.(message[1]);
+      this.onReset();
     } else {
       const wasFull = this.#asked.length >= OUTPUT_LIMITS.barriersMax;
       this.#decide(message[1], message[2] ?? undefined);

@@ -36,7 +36,9 @@ export type ThreadMessage =
 
 export type NodeMessage =
   | readonly [kind: "barrier", ticket: number, failure: string | null]
-  | readonly [kind: "stage", id: number];
+  | readonly [kind: "stage", id: number]
+  /** The thread closes every connection, without its held output. */
+  | readonly [kind: "reset", cause: string];
 
 export function encodeLine(message: ThreadMessage | NodeMessage): string {
   return `${JSON.stringify(message)}\n`;

@@ -126,6 +126,12 @@ export class SocketQueue implements Waiter {
     this.#advance();
   }
 
+  /** Without an `error` event: a missing listener would end the application for another's write. */
+  onReset(cause: string): void {
+    this.#finish(systemError("ECONNRESET", `the output was not sent, because ${cause}`));
+    if (this.#socket._handle === this.#handle) this.#socket.destroy();
+  }
+
   #hold(): number {
     this.#lastTicket = this.#link.wait(this);
     return this.#lastTicket;

@@ -5,6 +5,7 @@ import type { FilesHost, FilesSetup, OutputSetup } from "../protocol.ts";
 import { Writers } from "./leader/writers.ts";
 import { FileMember } from "./member.ts";
 import { OutputLinks } from "./output-links.ts";
+import { TreeWatch, type WatchSetup } from "./tree-watch.ts";
 
 export type FileHandlers = ReturnType<typeof fileHandlers>;
 
@@ -16,6 +17,7 @@ export function fileHandlers(host: FilesHost) {
   let listener: LocalListener | undefined;
   /** That of the latest instance. */
   let output: OutputLinks | undefined;
+  let watch: TreeWatch | undefined;
   return {
     /** @param socketFile - undefined if no output is held */
     async open(setup: FilesSetup, socketFile: string | undefined): Promise<void> {
@@ -39,6 +41,15 @@ export function fileHandlers(host: FilesHost) {
     endOutput: (token: string) => (output?.token === token ? output.end() : undefined),
     takeClaims: async (token: string) => (output?.token === token ? output.takeClaims() : []),
     noteUnheldServer: () => member.setHeld(false),
+    /** Replaces the watch of unlisted writes. @returns the first directory that it does not cover */
+    setWatch(setup: WatchSetup | undefined): string | undefined {
+      watch?.close();
+      const onWritten = (cause: string): void => output?.reset(cause);
+      watch = setup && new TreeWatch(setup, { onWritten, onOpenStore: host.fail });
+      member.setUnlistedWatch(watch);
+      return watch?.unwatched;
+    },
+    flushWatch: () => watch?.flush(),
     newRoots: () => member.newRoots(),
     ranLastInstance: () => member.ranLastInstance(),
     seed: (roots: readonly string[], term: number | undefined) => member.seed(roots, term),
@@ -56,6 +67,7 @@ export function fileHandlers(host: FilesHost) {
     closeReplica: () => member.closeReplica(),
     close(hasInstance: boolean): void {
       listener?.close();
+      watch?.close();
       output?.end();
       member.close(hasInstance);
       writers.close();

@@ -33,6 +33,7 @@ import { PowerLoss } from "./shared/power-loss.ts";
 import { FileRecord, isRacy, writtenAs } from "./shared/record.ts";
 import { ReplicaAccess, Superseded } from "./shared/replica-access.ts";
 import { type Root, sharedFault } from "./shared/root.ts";
+import type { TreeWatch } from "./tree-watch.ts";
 
 const PASSES_MAX = 3;
 const TICKS_PER_REPORT = 4;
@@ -75,6 +76,7 @@ export class FileMember {
   #ownSource: string | undefined;
   /** That instance's output is known to be held, or known not to be. */
   #isHeldKnown = false;
+  #unlisted: TreeWatch | undefined;
   #isPassScheduled = false;
   #scanMs = 0;
   #ticks = 0;
@@ -171,8 +173,12 @@ export class FileMember {
       if (error instanceof ReplacedInUse) this.#deps.host.restart();
       else if (hasStarted) this.#deps.host.fail(error.message);
     };
+    const obstacle = (): string | undefined => this.#unlisted?.check();
     const changes = this.#changes;
-    const publishing = new Publishing({ ...this.#deps, changes, following, onFailure }, stay);
+    const publishing = new Publishing(
+      { ...this.#deps, changes, following, onFailure, obstacle },
+      stay,
+    );
     stay.signal.throwIfAborted();
     changes.isRunning = true;
     this.#state = { ...state, phase: "running", publishing };
@@ -223,6 +229,13 @@ export class FileMember {
     } catch {
       // A full disk must not fail a response. The next one repeats the attempt.
     }
+  }
+
+  /** WR-5: the barrier of each cut also delivers the events of this watch, which may refuse the cut. */
+  setUnlistedWatch(watch: TreeWatch | undefined): void {
+    this.#unlisted = watch;
+    this.#changes.watcher.sibling = watch?.watcher;
+    if (watch !== undefined) watch.watcher.sibling = this.#changes.watcher;
   }
 
   onEdited(file: string): void {

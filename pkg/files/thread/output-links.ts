@@ -69,6 +69,11 @@ export class OutputLinks {
     return this.#claims.splice(0);
   }
 
+  /** WR-5: precedes the response to every barrier that has seen the write. */
+  reset(cause: string): void {
+    for (const socket of this.#links) this.#send(socket, ["reset", cause]);
+  }
+
   end(): void {
     this.#state.fence();
     for (const socket of this.#links) socket.destroy();

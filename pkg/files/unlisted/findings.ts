@@ -17,8 +17,8 @@ export interface Diagnosis {
 /** The findings that no setting covers. */
 export function uncoveredFindings(policy: WritePolicy): Finding[] {
   const paths = new ListedPaths(policy.settings);
-  return readFindings(policy.journal).filter(
-    ({ file }) => !paths.isListed(file) && !paths.isLeftOut(file),
+  return readFindings(policy.journal).filter(({ file, isDatabase }) =>
+    paths.isUnlisted(file, isDatabase),
   );
 }
 
@@ -39,7 +39,7 @@ export function diagnose(policy: WritePolicy, findings: readonly Finding[]): Dia
     refused.length > 0 && `may not write ${proposal.names(refused)}, which no setting lists`,
   ];
   const forget = findings.some(({ kind }) => kind === "scanned")
-    ? `. If another program wrote a file, move it away, or restart this member and run ${sh`rm -f ${policy.journal}`}`
+    ? `. A release belongs on an idle member. If another program wrote a file, move it away, or restart this member and run ${sh`rm -f ${policy.journal}`}`
     : "";
   return {
     code: refused.length > 0 ? "files_refused" : "files_unlisted",

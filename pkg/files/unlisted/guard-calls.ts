@@ -26,6 +26,7 @@ const { O_WRONLY, O_RDWR, O_CREAT, O_EXCL, O_TRUNC, O_APPEND, COPYFILE_EXCL } = 
 const NEW_ENTRY: Change = { creates: true, isOfEntry: true };
 const ERRORS = {
   EROFS: { errno: -30, text: "read-only file system" },
+  EBUSY: { errno: -16, text: "resource busy or locked" },
   ENOSPC: { errno: -28, text: "no space left on device" },
 };
 
@@ -98,6 +99,24 @@ const chown = ([, uid, gid]: Args): Change => ({
 });
 const temporary: Check = (guard, [prefix]) => guard.change(`${toPath(prefix)}XXXXXX`, NEW_ENTRY);
 
+/** A copy into an existing directory changes only the entries that the source has. */
+const copying: Check = (guard, [from, to, options]) => {
+  const [source, target] = [toPath(from), toPath(to)];
+  const stats = source && attempt(() => fs.lstatSync(source));
+  if (!source || !target || !stats) return undefined;
+  const isDirectory = stats.isDirectory();
+  if (!isDirectory || !attempt(() => fs.statSync(target))?.isDirectory()) {
+    const modifies = Object(options).force !== false;
+    return guard.change(target, { creates: "with parents", modifies });
+  }
+  if (guard.covers(target)) return undefined;
+  for (const name of attempt(() => fs.readdirSync(source)) ?? []) {
+    const refusal = copying(guard, [`${source}/${name}`, `${target}/${name}`, options]);
+    if (refusal) return refusal;
+  }
+  return undefined;
+};
+
 /** By the name of the call, without `Sync`. A stream makes these calls too. */
 const CHECKS: Readonly<Record<string, Check>> = {
   open: at(0, ([, flags]) => ofFlags(flags)),
@@ -112,13 +131,7 @@ const CHECKS: Readonly<Record<string, Check>> = {
     modifies: fs.existsSync(from as string) && !(Number(mode) & COPYFILE_EXCL),
     size: sizeOfSource(from),
   })),
-  cp: at(1, ([from, , options]) => {
-    const source = attempt(() => fs.lstatSync(from as string));
-    const mayReplace = Object(options).force !== false;
-    return source
-      ? { creates: "with parents", modifies: (to) => mayReplace || to.isDirectory() }
-      : {};
-  }),
+  cp: copying,
   mkdir: at(0, ([, options]) => ({
     creates: Object(options).recursive ? "with parents" : true,
     isOfEntry: true,

@@ -24,12 +24,13 @@ export interface Change {
   /** It affects a symbolic link, and not its target. */
   readonly isOfEntry?: boolean;
   readonly isDirectory?: boolean;
+  readonly isDatabase?: boolean;
   /** The size of the file afterwards, if the call tells it. */
   readonly size?: (before: number) => number;
 }
 
 export interface Refusal {
-  readonly code: "EROFS" | "ENOSPC";
+  readonly code: "EROFS" | "ENOSPC" | "EBUSY";
   /** Gives the cause and the remedy. */
   readonly reason: string;
 }
@@ -75,12 +76,13 @@ export class WriteGuard {
     const target = locate(given, change);
     if (target === undefined) return undefined;
     if (this.#isReplicated(target.file)) return this.#checkRoom(target, change);
-    return this.#isUnlisted(target, change) ? this.#onUnlisted(target.file) : undefined;
+    return this.#isUnlisted(target, change) ? this.#onUnlisted(target.file, change) : undefined;
   }
 
   remove(given: string): Refusal | undefined {
     this.#recent.created = Math.max(0, this.#recent.created - 1);
-    return this.change(given, { modifies: true, isOfEntry: true });
+    const change = { modifies: true, isOfEntry: true };
+    return this.change(given, change) ?? this.#checkPinned(() => locate(given, change));
   }
 
   rename(from: string, to: string): Refusal | undefined {
@@ -89,6 +91,8 @@ export class WriteGuard {
     const change = { creates: true, modifies: true, isOfEntry: true };
     const target = locate(to, change);
     if (target === undefined || target.file === source.file) return undefined;
+    const pinned = this.#checkPinned(() => source) ?? this.#checkPinned(() => target);
+    if (pinned) return pinned;
     if (!this.#isReplicated(source.file))
       return this.remove(from) ?? this.change(to, { ...change, size: () => sizeOf(source) });
     if (!this.#isReplicated(target.file)) return this.change(to, change);
@@ -99,7 +103,7 @@ export class WriteGuard {
 
   /** A driver's open for writing. An existing file is refused by opening it read-only. */
   openDatabase(given: string): (Refusal & { readonly exists: boolean }) | undefined {
-    const change = { creates: true, modifies: true };
+    const change = { creates: true, modifies: true, isDatabase: true };
     const target = locate(given, change);
     if (target?.stats === undefined) {
       const refusal = this.change(given, change);
@@ -108,7 +112,7 @@ export class WriteGuard {
     const { file } = target;
     if (this.#rules.isListed(file) || !this.#isUnlisted(target, change)) return undefined;
     if (this.#policy.mayRefuse) return { ...this.#refusalOf(file), exists: true };
-    this.#record({ file, kind: "opened", stamp: stampOf(file) });
+    this.#record({ file, kind: "opened", isDatabase: true, stamp: stampOf(file) });
     return undefined;
   }
 
@@ -134,14 +138,28 @@ export class WriteGuard {
     return this.#isReplicated(canonicalPath(given));
   }
 
+  /** Whether that directory is listed or local. */
+  covers(given: string): boolean {
+    return !this.#rules.isUnlisted(canonicalPath(given));
+  }
+
   #isReplicated(file: string): boolean {
     return this.#rules.isListed(file) && !this.#rules.isLeftOut(file);
   }
 
-  #isUnlisted({ file, stats }: Target, { isDirectory }: Change): boolean {
-    if (this.#rules.isLeftOut(file)) return false;
+  #isUnlisted({ file, stats }: Target, { isDirectory, isDatabase }: Change): boolean {
+    if (!this.#rules.isUnlisted(file, isDatabase)) return false;
     if (stats === undefined) return !(isDirectory && this.#rules.leadsToNamed(file));
     return stats.isFile() ? !isOutput(stats) : stats.isDirectory() || stats.isSymbolicLink();
+  }
+
+  /** The kernel would refuse the removal only after everything in the directory had been deleted. */
+  #checkPinned(find: () => Target | undefined): Refusal | undefined {
+    const { pinned = [] } = this.#policy;
+    const target = pinned.length > 0 ? find() : undefined;
+    if (target === undefined || !pinned.includes(target.file)) return undefined;
+    const reason = `${target.file} is a listed or local directory, which cannot be removed or replaced, like a mount point. Remove its entries instead, or list its parent`;
+    return { code: "EBUSY", reason };
   }
 
   #checkRoom(target: Target, { size }: Change): Refusal | undefined {
@@ -161,9 +179,9 @@ export class WriteGuard {
     return undefined;
   }
 
-  #onUnlisted(file: string): Refusal | undefined {
+  #onUnlisted(file: string, { isDatabase }: Change): Refusal | undefined {
     const refuses = this.#policy.mayRefuse;
-    this.#record({ file, kind: refuses ? "refused" : "written" });
+    this.#record({ file, isDatabase, kind: refuses ? "refused" : "written" });
     return refuses ? this.#refusalOf(file) : undefined;
   }
 

@@ -33,7 +33,7 @@ export function writePolicy(
   return {
     settings: { ...settings, ownPaths },
     canList,
-    mayRefuse: mode !== "standalone",
+    mayRefuse: mode !== "standalone" || settings.restoresIfEmpty === true,
     state: { count: 0, bytes: 0 },
     stateFile: path.join(local, "write-state"),
     journal: path.join(records, "unlisted.jsonl"),

@@ -14,7 +14,12 @@ function propose(names: string, listed: string[] = []): string | undefined {
     const file = path.resolve(directory, name.replace(/[()[\]]/g, "").replace("~", home));
     mkdirSync(path.dirname(file), { recursive: true });
     if (!name.startsWith("(")) writeFileSync(file, "");
-    const finding = { file, kind: "written", atMs: Number.MAX_SAFE_INTEGER } as const;
+    const finding = {
+      file,
+      kind: "written",
+      isDatabase: name.endsWith(".db"),
+      atMs: Number.MAX_SAFE_INTEGER,
+    } as const;
     return name.startsWith("[") ? [] : finding;
   });
   const dataDir = path.join(base, "node");
@@ -24,7 +29,11 @@ function propose(names: string, listed: string[] = []): string | undefined {
     { canList: true, mode: "standalone" },
   );
   const remedy = new Proposal(policy, findings).remedy();
-  return /set (.*) on every/.exec(remedy.replaceAll(home, "~").replaceAll("NORNICDB_", ""))?.[1];
+  const text = remedy.replaceAll(home, "~").replaceAll("NORNICDB_", "");
+  const undecided = /written in (.*?), which/.exec(text)?.[1];
+  return [/set (.*) on every/.exec(text)?.[1], undecided && `?${undecided}`]
+    .filter(Boolean)
+    .join(" ");
 }
 
 it.each([
@@ -40,12 +49,22 @@ it.each([
   ],
   ["[~/.flows/settings.js] ~/.flows/flows.json ~/.flows/node_modules/a/lib/b.js", "FILES=~/.flows"],
   [".data/a", "FILES=.data"],
-  [".next/server/route-cache/a.html uploads/a", "FILES=uploads LOCAL_FILES=.next"],
-  ["dist/main.js dist/logo.png", "LOCAL_FILES=dist"],
-  ["[dist/main.js] dist/uploads/a", "FILES=dist/uploads"],
+  [".next/server/route-cache/a.html uploads/a", "FILES=uploads ?.next"],
+  [".next/cache/images/a uploads/a", "FILES=uploads LOCAL_FILES=.next/cache"],
+  [".next/standalone/sqlite.db", "FILES=.next/standalone/sqlite.db"],
+  [
+    ".next/standalone/sqlite.db .next/standalone/uploads/a",
+    "FILES=.next/standalone/sqlite.db ?.next",
+  ],
+  ["node_modules/blog/blog.db", "FILES=node_modules/blog/blog.db"],
+  ["data/a data/.cache/b", "FILES=data"],
+  ["_users/LOCK _users/000003.log log.txt", "FILES=_users,log.txt"],
+  ["server.js", "?server.js"],
+  ["dist/main.js dist/logo.png", "?dist"],
+  ["[dist/main.js] dist/uploads/a", "?dist"],
   [
     "state2.json (state2.json.4711) app.pid",
-    "FILES=state2.json LOCAL_FILES='app.pid,./state2.json.*'",
+    "FILES=app.pid,state2.json LOCAL_FILES='./state2.json.*'",
   ],
   ["(upload-1.png)", "FILES=upload-1.png"],
 ])("proposes for %s: %s", (names, expected) => {

@@ -6,26 +6,33 @@ import { sh } from "../../base/shell.ts";
 import { canonicalPath } from "../../runtime/node/canonical-path.ts";
 import { FILE_LIMITS } from "../limits.ts";
 import { isInside, PathRules } from "../path-rules.ts";
-import { attempt, type Finding, type WritePolicy } from "./record.ts";
+import { attempt, type Finding, isSqliteFile, type WritePolicy } from "./record.ts";
 
 /** The files of a release. Replicating them would serve the previous release after a rollout. */
-export const CODE = /\.([cm]?[jt]sx?|map|tsbuildinfo)$|\bpackage(-lock)?\.json$/;
+const CODE = /\.([cm]?[jt]sx?|map|tsbuildinfo)$|\bpackage(-lock)?\.json$/;
 const ASSET = /\.(html|css|prisma|sql)$|^migrations$/;
-/** Only these names are proposed as local, because another hidden directory may hold all the data. */
-const TOOL_DIRECTORY =
-  /^.*?\/\.(next|nuxt|output|svelte-kit|astro|angular|docusaurus|vite|turbo|parcel-cache|cache|pm2)(?=\/|$)/s;
-/** Build output if it receives code; some applications keep their uploads below it. */
+/** Only these are proposed as local, because any other directory may hold all the data. */
+const CACHE_DIRECTORY = /^.*?\/\.(next\/cache|angular|vite|turbo|parcel-cache|cache|pm2)(?=\/|$)/s;
+const BUILD_DIRECTORY = /^.*?\/\.(next|nuxt|output|svelte-kit|astro|docusaurus)(?=\/|$)/s;
+/** Build output if it has or receives code. */
 const OUTPUT_DIRECTORY = /^\/(?:[^/]*\/)?(dist|build|out)(?=\/|$)/;
 const DATA_NAME = /^\.|data(?!base)|storage|state|uploads|content|userdir/i;
 /** Directories that several programs share. */
 const SHARED =
   /^\/(var(\/[^/]+)?|srv|opt|etc|mnt|media|run|tmp|home(\/[^/]+)?|usr(\/[^/]+){0,2})$|\/(\.config|\.local(\/share|\/state)?|Library(\/[^/]+)?)$/;
-const TRANSIENT = /(^|[^a-z])(tmp|temp|lock|pid)([^a-z]|$)/i;
 
 /** A list is split at commas and trimmed, takes `*` for a pattern, and has no control characters. */
 const UNLISTABLE = /[,*\p{Cc}]|\s$/u;
 /** A list would trim such a name, or refuse it as shell syntax, unless it begins with `./`. */
 const ODD_START = /^(?=[\s"'~$%])/;
+
+export const isCode = (file: string): boolean => CODE.test(file);
+
+/** Whether a path, relative to the working directory, seems to belong to a release. */
+export function isOfRelease(relative: string): boolean {
+  const file = `/${relative}`;
+  return [CODE, ASSET, BUILD_DIRECTORY, OUTPUT_DIRECTORY].some((one) => one.test(file));
+}
 
 export class Proposal {
   readonly #policy: WritePolicy;
@@ -55,7 +62,7 @@ export class Proposal {
 
   remedy(): string {
     const { settings, canList } = this.#policy;
-    const { listed, local, unlistable } = this.#sort();
+    const { listed, local, unlistable, undecided, built } = this.#sort();
     const outermost = (all: readonly string[]) => (one: string) =>
       !all.some((other) => other !== one && isInside(one, other));
     const spell = (all: readonly string[]): string[] =>
@@ -77,6 +84,10 @@ export class Proposal {
     return [
       unlistable.length > 0 &&
         `no list can name ${sh`${unlistable.slice(0, FILE_LIMITS.namedMax)}`}, so have the application use another name or a listed directory`,
+      undecided.length > 0 &&
+        `nothing is proposed for what was written in ${sh`${spell(undecided).slice(0, FILE_LIMITS.namedMax)}`}, which belongs to the release: if the application can create it again, add that path to NORNICDB_LOCAL_FILES; if it is data, move it out of the release, or add its own directory to NORNICDB_FILES`,
+      built.length > 0 &&
+        `move ${this.names(built)} out of the release if you can, because an installation may delete it`,
       listed.length + local.length > 0 &&
         `set ${lists.join(" ")} on every member${listed.length > 0 ? choice : ""}`,
     ]
@@ -84,30 +95,62 @@ export class Proposal {
       .join("; ");
   }
 
-  #sort(): Record<"listed" | "local" | "unlistable", string[]> {
-    const [listed, local, unlistable] = [new Set<string>(), new Set<string>(), new Set<string>()];
+  #sort(): Record<"listed" | "local" | "unlistable" | "undecided" | "built", string[]> {
+    const [listed, local, undecided] = [new Set<string>(), new Set<string>(), new Set<string>()];
     const files = [...new Set(this.#findings.map(({ file }) => file))].sort();
+    const databases = this.#findings.flatMap(({ file, kind, isDatabase }) =>
+      // Only `run` finds files itself, so this is not the application's process.
+      isDatabase || (kind === "scanned" && isSqliteFile(file)) ? file : [],
+    );
+    const caches = [...new Set(files.flatMap((one) => this.#find(CACHE_DIRECTORY, one) ?? []))];
     const outputs = [...new Set(files.flatMap((one) => this.#outputOf(one) ?? []))];
+    const ofRelease = [...caches, ...outputs, path.join(this.#directory, "node_modules")];
+    const built = databases.filter((file) => ofRelease.some((one) => isInside(file, one)));
+    const replaced = [
+      ...files,
+      ...new PathRules(this.#policy.settings).roots.map((one) => one.absolute),
+    ];
     for (const file of files) {
-      const output = outputs.find((one) => isInside(file, one));
-      // The directory of an output has not received data just by leading to it.
-      if (output === undefined && outputs.some((one) => isInside(one, file))) continue;
-      const cover = output ?? this.#coverOf(file);
-      const transient = cover === file ? patternOfTransient(file, files) : undefined;
-      if (UNLISTABLE.test(this.#show(cover)) || isInside(this.#directory, cover))
-        unlistable.add(this.#show(cover));
-      else if (output ?? transient) local.add(output ?? (transient as string));
-      else listed.add(cover);
+      const [cache, output] = [caches, outputs].map((all) =>
+        all.find((one) => isInside(file, one)),
+      );
+      // A directory has not received data just by leading to one of these.
+      const leadsOn = [...built, ...caches, ...outputs].some(
+        (one) => one !== file && isInside(one, file),
+      );
+      if (built.includes(file)) listed.add(file);
+      else if (cache !== undefined) local.add(cache);
+      else if (leadsOn) continue;
+      else if (output !== undefined) undecided.add(output);
+      else {
+        const cover = this.#coverOf(file);
+        const temporary = cover === file ? patternOfTemporary(file, replaced) : undefined;
+        if (temporary !== undefined) local.add(temporary);
+        else (cover === file && CODE.test(file) ? undecided : listed).add(cover);
+      }
     }
-    return { listed: [...listed], local: [...local], unlistable: [...unlistable] };
+    const canName = (one: string): boolean =>
+      !UNLISTABLE.test(this.#show(one)) && !isInside(this.#directory, one);
+    return {
+      listed: [...listed].filter(canName),
+      local: [...local].filter((file) => ![...listed].some((one) => isInside(file, one))),
+      unlistable: [...listed].filter((one) => !canName(one)).map((one) => this.#show(one)),
+      undecided: [...undecided].filter((file) => ![...listed].some((one) => isInside(file, one))),
+      built,
+    };
+  }
+
+  /** Looks only at the part of the path below the working directory. */
+  #find(pattern: RegExp, file: string): string | undefined {
+    const base = isInside(file, this.#directory) ? this.#directory.replace(/\/$/, "") : "";
+    const found = pattern.exec(file.slice(base.length));
+    return found ? base + found[0] : undefined;
   }
 
   #outputOf(file: string): string | undefined {
-    const base = isInside(file, this.#directory) ? this.#directory.replace(/\/$/, "") : "";
-    const rest = file.slice(base.length);
-    const isBuilt = base !== "" && CODE.test(rest);
-    const found = TOOL_DIRECTORY.exec(rest) ?? (isBuilt ? OUTPUT_DIRECTORY.exec(rest) : null);
-    return found ? base + found[0] : undefined;
+    const named = isInside(file, this.#directory) ? this.#find(OUTPUT_DIRECTORY, file) : undefined;
+    const isBuilt = named !== undefined && (CODE.test(file) || this.#bounds(named));
+    return this.#find(BUILD_DIRECTORY, file) ?? (isBuilt ? named : undefined);
   }
 
   /** The highest directory that seems to hold only this application's data, or else the file. */
@@ -149,16 +192,14 @@ export class Proposal {
   }
 }
 
-/** A pattern for a lock, or for the temporary file by which the application replaces another. */
-function patternOfTransient(file: string, files: readonly string[]): string | undefined {
+/** A pattern for the temporary file by which the application has replaced a listed one. */
+function patternOfTemporary(file: string, files: readonly string[]): string | undefined {
   const [directory, name] = [path.dirname(file), path.basename(file)];
   const replaced = files.find(
     (one) => one !== file && path.dirname(one) === directory && name.includes(path.basename(one)),
   );
-  if (existsSync(file) ? !/\.(pid|lock)$/.test(name) : !replaced && !TRANSIENT.test(name))
-    return undefined;
-  const kept = replaced ? path.basename(replaced) : "\0";
+  if (replaced === undefined || existsSync(file) || UNLISTABLE.test(name)) return undefined;
+  const kept = path.basename(replaced);
   const parts = name.split(kept).map((part) => part.replace(/[^._-]*(\d|XXXXXX)[\w-]*/g, "*"));
-  const pattern = parts.join(kept);
-  return /[a-z]/i.test(pattern) ? path.join(directory, pattern) : undefined;
+  return path.join(directory, parts.join(kept));
 }

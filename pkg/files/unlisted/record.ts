@@ -1,19 +1,32 @@
 /** What the node and the preload tell each other about writes. Neither needs a connection for it. */
 
-import { appendFileSync, fstatSync, mkdirSync, readFileSync, statSync } from "node:fs";
+import {
+  appendFileSync,
+  closeSync,
+  fstatSync,
+  mkdirSync,
+  openSync,
+  readFileSync,
+  readSync,
+  statSync,
+} from "node:fs";
 import path from "node:path";
 import type { FileSettings } from "../path-rules.ts";
 
 /** Holds the `WritePolicy` of an instance. `run --once` has none. */
 export const POLICY_VARIABLE = "NORNIC_WRITE_POLICY";
 
+const SQLITE_HEADER = "SQLite format 3\0";
+
 export interface WritePolicy {
   /** Its `ownPaths` include the directories of the node that a client writes. */
   readonly settings: FileSettings;
   /** False where every member runs the application, which rules out `NORNICDB_FILES`. */
   readonly canList: boolean;
-  /** False in standalone mode, which only observes. */
+  /** False on a standalone node that keeps its disk, which only observes. */
   readonly mayRefuse: boolean;
+  /** The directories that the kernel lets the instance write, but not remove. */
+  readonly pinned?: readonly string[] | undefined;
   /** Applies while `stateFile` is missing. */
   readonly state: WriteState;
   readonly stateFile: string;
@@ -31,9 +44,14 @@ export interface WriteState {
 /** A line of the journal, about a path that is neither listed nor local. */
 export interface Finding {
   readonly file: string;
-  /** `opened`: a driver could write the database. It has done so if `stamp` is no longer current. */
+  /**
+   * - `opened`: a driver could write the database. It has done so if `stamp` is no longer current.
+   * - `scanned`: the node has found the change, and cannot tell who made it.
+   */
   readonly kind: "written" | "refused" | "opened" | "scanned";
   readonly stamp?: string;
+  /** A SQLite driver has opened it. */
+  readonly isDatabase?: boolean | undefined;
   readonly atMs: number;
 }
 
@@ -64,6 +82,21 @@ export function stampOf(file: string): string {
     return stats?.size ? `${stats.size} ${stats.mtimeMs}` : "";
   });
   return stamps.join();
+}
+
+/**
+ * By its header. Call it only in a process that has no connection to the file, whose locks the
+ * close would release.
+ */
+export function isSqliteFile(file: string): boolean {
+  const header = Buffer.alloc(SQLITE_HEADER.length);
+  attempt(() => {
+    if (!statSync(file).isFile()) return;
+    const descriptor = openSync(file, "r");
+    using _ = { [Symbol.dispose]: () => closeSync(descriptor) };
+    readSync(descriptor, header);
+  });
+  return header.toString("latin1") === SQLITE_HEADER;
 }
 
 /** Whether the standard output or error of this process is redirected to that file. */

@@ -26,6 +26,7 @@ export function fileSettings(
     mounted: mountedBelow(values.files ?? []),
     ...defaultLocalPaths(),
     database,
+    restoresIfEmpty: values["backup.restore_if_empty"] === true,
     hasPlainBackup:
       Boolean(backup) && !values["backup.encryption_key"] && !values["backup.encryption_key_file"],
     dataDir: config.dataDir,

@@ -159,7 +159,7 @@ describe("before a commit", () => {
       "app.db app.db-wal app.db.original secret node_modules/a lost+found/a logs/a b.log app.db.json";
     const files = Object.fromEntries(names.split(" ").map((name) => [`data/${name}`, "x"]));
     const { leader } = await pair(files, {
-      local: ["data/logs", "*.log"],
+      local: ["data/logs", "data/*.log"],
       ownPaths: ["data/secret"],
     });
     expect(await leader.logged()).toEqual(["data/app.db.json", "data/node_modules/a"]);
@@ -393,7 +393,7 @@ describe("no file is lost", () => {
   });
 
   it("FS-1 a directory with local files is set aside if a link takes its place", async () => {
-    const { leader, follower } = await pair({ "data/current/a": "a" }, { local: ["*.log"] });
+    const { leader, follower } = await pair({ "data/current/a": "a" }, { local: ["data/*.log"] });
     follower.write("data/current/old.log", "local");
     fs.rmSync(leader.at("data/current"), { recursive: true });
     fs.symlinkSync("elsewhere", leader.at("data/current"));

@@ -94,6 +94,20 @@ it("FS-1 FS-14 asks which copy is right at the first start, and lets an operator
   expect((await nornicctl(idle, "verify")).exit).toBe(0);
 });
 
+it("FS-14 a primary that starts first waits for the standby's copy", async () => {
+  const settings = { NORNICDB_FILES: "data", NORNICDB_SQLITE_FILE: undefined };
+  const [primary, standby] = (await clusterEnvironments("ha_standby", settings)).map(
+    (env, at) => new Machine(env, { "data/db": ["trial", "real"][at] }),
+  );
+  const command = ["sh", "-c", "echo content: $(cat data/db); exec sleep 600"];
+  await primary.run(command).prints("nornic-replication: [");
+  standby.run(command);
+  await primary.current.prints("the copies of data on a, b differ in data/db");
+  expect((await nornicctl(primary, "files", "choose", "b")).exit).toBe(0);
+  await primary.current.prints("content: ");
+  expect(primary.current.lines).toEqual(["content: real"]);
+});
+
 it("FS-13 a leader that meets a corrupt chunk hands over, and is repaired without an operator", async () => {
   const application = `const db = require("better-sqlite3")("data/own.db");
     db.exec("PRAGMA journal_mode = WAL");

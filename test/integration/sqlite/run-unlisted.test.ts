@@ -29,20 +29,20 @@ it("a standalone run refuses nothing, and doctor prints the settings that a fail
       fs.mkdirSync(require("path").dirname(file), { recursive: true });
       if (!fs.existsSync(file)) fs.writeFileSync(file, "x");
     };
-    for (const file of ["public/uploads/2027/a.png", ".next/server/page.html", "debug.log",
+    for (const file of ["public/uploads/2027/a.png", ".next/cache/page.html", "debug.log",
       home + "/.flows/flows.json", home + "/.flows/node_modules/a/index.js", home + "/.cache/a"]) write(file);
-    require("child_process").execSync("test -e key || echo secret > key");
+    require("child_process").execSync("test -e key || (echo secret > key; mkdir _users; echo > _users/LOCK)");
     ${STAY}`;
   const settings = { HOME, NORNICDB_SQLITE_FILE: undefined, NORNICDB_LOCAL_FILES: "*.log" };
   const machine = new Machine(settings, { "app.cjs": app, "public/index.html": "" });
   await machine.run(["node", "app.cjs"]).prints("running");
   await machine.current.prints("[files_unlisted]");
-  const lists = { NORNICDB_FILES: [`${HOME}/.flows`, "key", "public/uploads"] };
+  const lists = { NORNICDB_FILES: [`${HOME}/.flows`, "_users", "key", "public/uploads"] };
   const expectSettings = async () => {
     const doctor = await nornicctl(machine, "doctor");
     expect(doctor).toMatch(/^exit 2\n.*fail +files_unlisted/s);
     const [, files, local] = /set NORNICDB_FILES=(\S+) NORNICDB_LOCAL_FILES=(\S+) on/.exec(doctor);
-    expect([files.split(",").sort(), local]).toEqual([lists.NORNICDB_FILES, "'*.log,.next'"]);
+    expect([files.split(",").sort(), local]).toEqual([lists.NORNICDB_FILES, "'*.log,.next/cache'"]);
   };
   await expectSettings();
   await machine.current.signal("SIGTERM");
@@ -58,7 +58,7 @@ it("a standalone run refuses nothing, and doctor prints the settings that a fail
   expect(await nornicctl(machine, "doctor")).not.toContain("files_unlisted");
   expect((await nornicctl(machine, "files", "list")).match(/^\S+(?= +file)/gm)?.sort()).toEqual([
     ...[`${HOME}/.flows/flows.json`, `${HOME}/.flows/node_modules/a/index.js`],
-    ...["key", "public/uploads/2027/a.png"],
+    ...["_users/LOCK", "key", "public/uploads/2027/a.png"],
   ]);
 });
 
@@ -89,6 +89,7 @@ it("WR-1 WR-3 a cluster refuses unlisted writes, and a move that would lose anot
   const script = others[0].once(["node", "-e", `fs.writeFileSync("report", "x")`]);
   expect([await script.exited, readFileSync(others[0].at("report"), "utf8")]).toEqual([0, "x"]);
   rmSync(active.at("key"));
+  expect(await nornicctl(active, "doctor")).toMatch(/fail +files_differ .* report is missing on/);
   expect(await nornicctl(active, "step-down")).toMatch(/^exit 0/);
   await activeOf(others);
 });

@@ -44,6 +44,8 @@ export class ReplacedInUse extends Unloggable {}
 export interface PublishingDeps extends MemberDeps {
   readonly changes: Changes;
   readonly following: Following;
+  /** Why no cut may be logged, by the unlisted writes that have been reported. */
+  obstacle(): string | undefined;
   /** The instance must end. */
   onFailure(error: Error): void;
 }
@@ -266,6 +268,8 @@ export class Publishing {
     const { changes, directories, following, paths, replica } = this.#deps;
     // FS-5: a loss is reported once, and a tick may have received it while this cut was read.
     if (this.#failure !== undefined) throw this.#failure;
+    const obstacle = this.#deps.obstacle();
+    if (obstacle !== undefined) throw new Unloggable(obstacle);
     invariant(changes.isRunning, "only the application's disk is published");
     const all = [...readings.values()];
     if (all.some(({ base }) => base > (following.seenIndex ?? 0)))

@@ -35,6 +35,8 @@ interface Watch {
 }
 
 export class Watcher {
+  /** Another one of this thread, whose events fill the same queue. */
+  sibling: Watcher | undefined;
   readonly #deps: WatcherDeps;
   readonly #watches = new Map<string, Watch>();
   /** The kernel drops events without an error when its queue is full. */
@@ -142,6 +144,11 @@ export class Watcher {
 
   /** Node.js empties the queue in one turn of the event loop. */
   #countEvent(): void {
+    this.#countInQueue();
+    if (this.sibling !== undefined) this.sibling.#countInQueue();
+  }
+
+  #countInQueue(): void {
     this.#burst += 1;
     if (this.#burst === 1)
       systemTimers.soon(() => {

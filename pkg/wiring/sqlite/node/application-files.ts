@@ -2,22 +2,27 @@
 
 import { outputSocket } from "../../../data-dir/layout.ts";
 import { ListedPaths } from "../../../files/listed-paths.ts";
+import { Confinement } from "../../../files/node/confinement.ts";
 import { type OutputDeps, OutputService } from "../../../files/node/output-service.ts";
 import type { FileInstance, FileService } from "../../../files/node/service.ts";
 import type { UnlistedFiles } from "../../../files/node/unlisted.ts";
+import { differencesOf, type Listing, listUnlisted } from "../../../files/unlisted/differences.ts";
 import { FILES_TOPIC, type FilesReport } from "../../../replication/client/cluster-application.ts";
 import type { AnyReplicator } from "../../../replication/client/index.ts";
 import {
   reportStateProblems,
   stateProblemsOf,
 } from "../../../replication/client/state-problems.ts";
+import type { HealthProblem } from "../../../replication/problem.ts";
 import type { Logger } from "../../../runtime/index.ts";
 import { invalid } from "../../../sqlite/errors.ts";
+import { LoggedFiles } from "../../../sqlite/file/file-tables.ts";
 import type { SqliteNode } from "../../../sqlite/node/sqlite-node.ts";
 import type { SqliteMachine } from "../../../sqlite/replica/machine.ts";
 import type { ApplicationSettings } from "../application-settings.ts";
 import { refusalOfScript, scriptsOf } from "../entry-script.ts";
 import { refuseListedGuards } from "./former-database.ts";
+import { checkNamePatterns } from "./name-patterns.ts";
 import { reportUnlistedFiles } from "./unlisted-files.ts";
 
 interface NodeDeps {
@@ -52,7 +57,9 @@ export class ApplicationFiles {
   /** Undefined if no path is listed. */
   readonly service: FileService | undefined;
   readonly #unlisted: UnlistedFiles;
+  readonly #confinement: Confinement;
   readonly #replicator: AnyReplicator;
+  #instance: FileInstance | undefined;
   /** Undefined if no output is held. */
   #outputDeps: OutputDeps | undefined;
   /** That of the latest instance. */
@@ -67,7 +74,10 @@ export class ApplicationFiles {
     this.#unlisted = unlisted;
     this.#replicator = replicator;
     registered.set(replicator, this);
-    replicator.memberCalls.serve(SCAN_TOPIC, () => unlisted.scan());
+    const fail = (cause: string): void => this.#instance?.fail(cause);
+    this.#confinement = new Confinement({ policy: unlisted.policy, calls: service?.calls, fail });
+    reportStateProblems(replicator, () => this.#confinement.problems());
+    replicator.memberCalls.serve(SCAN_TOPIC, () => this.#examine());
     replicator.memberCalls.serve(
       FILES_TOPIC,
       (): FilesReport => ({
@@ -88,6 +98,10 @@ export class ApplicationFiles {
     const usage = () => applicationFilesOf(replicator)?.service?.status;
     const unlisted = reportUnlistedFiles({ node, settings, logger, canList, usage });
     if (settings.listed.length === 0) return new ApplicationFiles(replicator, unlisted, undefined);
+    checkNamePatterns(
+      settings,
+      (at) => new LoggedFiles(machine.reader.connection).get(at)?.content !== undefined,
+    );
     for (const point of settings.mounted ?? [])
       logger.log("info", "file_mounted", `[files] ${point} is a read-only mount, and so is local`);
     const { FileService } = await import("../../../files/node/service.ts");
@@ -125,32 +139,61 @@ export class ApplicationFiles {
     if (term !== undefined) await this.service?.prepare(term, signal);
   }
 
-  /** @returns variables for the next instance's processes */
-  watchUnlisted(): Record<string, string> {
-    return this.#unlisted.watch();
+  /** The last step before an instance. @param signal - aborts if none will start */
+  async confine(signal: AbortSignal): Promise<void> {
+    await this.#confinement.begin();
+    if (signal.aborted) await this.#confinement.end();
+    else signal.addEventListener("abort", () => void this.#confinement.end());
+  }
+
+  /** @returns the variables of the next instance, and what the kernel lets it write if it is restricted */
+  watchUnlisted(): { variables: Record<string, string>; granted: readonly string[] | undefined } {
+    const { granted, pinned } = this.#confinement.grants ?? {};
+    return { variables: this.#unlisted.watch(pinned), granted };
   }
 
   onInstanceStarted(instance: FileInstance): void {
+    this.#instance = instance;
     this.service?.onInstanceStarted(instance);
   }
 
-  moveObstacle(): Promise<string | undefined> {
+  async moveObstacle(): Promise<string | undefined> {
+    await this.#confinement.flush();
     return this.#unlisted.moveObstacle();
   }
 
   /** See `FileService.settle`. */
   async settle(onProgress: () => void): Promise<void> {
-    await Promise.all([this.service?.settle(onProgress), this.#unlisted.onInstanceEnded()]);
+    try {
+      await Promise.all([this.service?.settle(onProgress), this.#confinement.flush()]);
+    } finally {
+      await this.#confinement.end();
+      this.#unlisted.unwatch();
+    }
   }
 
-  /** Looks for unlisted files now, on every member. */
-  async scan(): Promise<void> {
+  /**
+   * Brings the problems of every member's files up to date.
+   * @returns those that only a comparison of the members shows
+   */
+  async scan(): Promise<HealthProblem[]> {
     const replicator = this.#replicator;
     const isAlone = replicator.mode() === "standalone";
-    await Promise.all([
-      this.#unlisted.scan(),
+    const [own, others] = await Promise.all([
+      this.#examine(),
+      isAlone ? [] : replicator.memberCalls.call<Listing | null>(null, SCAN_TOPIC, {}, SCAN_MS_MAX),
       this.service?.refresh(),
-      isAlone || replicator.memberCalls.call(null, SCAN_TOPIC, {}, SCAN_MS_MAX),
     ]);
+    const listings = [{ node: replicator.nodeId(), value: own }, ...others].flatMap((one) =>
+      "value" in one && one.value ? [[one.node, one.value] as const] : [],
+    );
+    return differencesOf(new Map(listings));
+  }
+
+  async #examine(): Promise<Listing | null> {
+    await this.#confinement.flush();
+    this.#unlisted.refresh();
+    const isAlone = this.#replicator.mode() === "standalone";
+    return isAlone ? null : listUnlisted(this.#unlisted.policy.settings);
   }
 }

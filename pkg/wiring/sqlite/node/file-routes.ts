@@ -40,10 +40,7 @@ export function addFileRoutes(
   add(
     ["POST", "/scan", "read"],
     "Look for files that are not listed, on every member",
-    async () => {
-      await applicationFilesOf(replicator)?.scan();
-      return {};
-    },
+    async () => ({ problems: (await applicationFilesOf(replicator)?.scan()) ?? [] }),
   );
   add(["POST", "/sync", "admin"], "Wait until this member's files and the log agree", async () => ({
     setAsideCount: await service().synchronize(),
