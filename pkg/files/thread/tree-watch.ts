@@ -14,6 +14,9 @@ import { appendFindings, attempt, isOutput, type WritePolicy } from "../unlisted
 import { UnlistedTree } from "../unlisted/tree.ts";
 import { Watcher } from "./shared/watcher.ts";
 
+/** FS-9: SQLite creates it beside the main database during a commit of several databases. */
+const SUPER_JOURNAL = /-mj[\dA-F]{9}$/;
+
 export interface WatchSetup {
   readonly policy: WritePolicy;
   readonly trees: readonly string[];
@@ -150,6 +153,8 @@ export class TreeWatch {
 
   /** @returns the file that the change belongs to, unless a successor would lack nothing */
   #writtenBy(file: string): string | undefined {
+    // No cut needs it, and the commit also writes its database, which is found if it is unlisted.
+    if (SUPER_JOURNAL.test(file)) return undefined;
     const stats = statusOf(file);
     if (stats === undefined || stats.isDirectory() || isOutput(stats)) return undefined;
     for (let above = path.dirname(file); this.#topOf(above); above = path.dirname(above)) {
