@@ -125,13 +125,17 @@ it("FS-13 a start replaces a patched file that differs from its digest, and does
   expect(follower.setAside()).toEqual([]);
 });
 
-it("FS-13 no instance starts on a replica whose blocks lack checksums, and differ from the digest", async () => {
-  const { leader } = await patchedPair(14);
-  leader.stop();
-  corruptReplica(leader, "in a block");
-  await expect(leader.lead()).rejects.toThrow(/data\/file differs from its digest/);
-  expect(leader.corruptions).toHaveLength(1);
-});
+it.each([0, 1])(
+  "FS-13 no instance starts on a corrupt block that lacks a checksum, after %i checks of it",
+  async (checks) => {
+    const { leader } = await patchedPair(14);
+    if (checks > 0) await leader.lead();
+    leader.stop();
+    corruptReplica(leader, "in a block");
+    await expect(leader.lead()).rejects.toThrow(/data\/file differs from its digest/);
+    expect(leader.corruptions).toHaveLength(1);
+  },
+);
 
 it.each([
   ["in a block", IN_BLOCK],

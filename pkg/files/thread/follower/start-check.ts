@@ -30,17 +30,20 @@ export function checkPatchedFiles(
     const last = Number(record.state(CHECKED) ?? 0);
     const corrupt: Place[] = [];
     // A restore can take the log back to before the last check.
-    for (const row of replica.files.patchedSince(last > index ? 0 : last)) {
+    const since = last > index ? 0 : last;
+    for (const row of replica.files.patchedSince(0)) {
       const at = directories.placeOf(row);
-      const content = replica.files.get(row)?.content;
+      const { content, index: version = 0 } = replica.files.get(row) ?? {};
       if (at === undefined || content === undefined) continue;
       // A patch that is computed against a corrupt block would have a wrong digest on every member.
+      // Nothing else checks such a block before that patch, however old it is.
       if (replica.files.hasUncheckedBlocks(content))
         for (const _ of replica.files.verify(nameOf(at), content)) {
           await pause();
           replica.throwIfClosed();
         }
-      if (readsDisk && (await forgetIfCorrupt(deps, at, pause))) corrupt.push(at);
+      const isNew = readsDisk && version > since;
+      if (isNew && (await forgetIfCorrupt(deps, at, pause))) corrupt.push(at);
     }
     record.atOnce(() => record.setState(CHECKED, String(index)));
     return corrupt;
