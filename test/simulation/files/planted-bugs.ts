@@ -98,7 +98,7 @@ export const PLANTED_BUGS: readonly PlantedBug[] = [
     plant: withRules({ isOneMoment: ({ size }) => size <= 1 }),
     violation: LOSS,
     faults: FAILOVERS,
-    seed: 25,
+    seed: 59,
   },
   {
     name: "a file that stays excused after the outside process has ended",
