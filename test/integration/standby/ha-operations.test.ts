@@ -80,8 +80,11 @@ describe("operating a pair", () => {
     expect((await nornicctl("a", "lag", "--max", "19")).code).toBe(2);
     const value = (text: string, name: string) =>
       Number(new RegExp(`^${name}\\{peer="b"\\} (.+)$`, "m").exec(text)?.[1]);
-    const text = await metrics("a");
-    expect(value(text, "nornicdb_standby_lag_entries")).toBeGreaterThanOrEqual(20);
+    // The command reads the current state, but the gauges are sampled periodically.
+    const text = await until("the gauges show the lag", async () => {
+      const sampled = await metrics("a");
+      return value(sampled, "nornicdb_standby_lag_entries") >= 20 && sampled;
+    });
     expect(value(text, "nornicdb_standby_lag_seconds")).toBeGreaterThan(0);
     expect(value(text, "nornicdb_replication_lag_bytes")).toBeGreaterThan(20 * 20);
     pair.node("b").process.kill("SIGCONT");
