@@ -216,8 +216,12 @@ test.each([
       { key: "e:e", kind: "edge_end" },
       { key: "n:updated", kind: "update_delete" },
     ]);
+    const writtenBy =
+      newestLevel === LEVEL_NEWEST
+        ? `,"writtenBy":{"label:T":"${name}","property:old":"${name}"}`
+        : "";
     expect(JSON.stringify(conflicts)).toContain(
-      '{"labels":["T"],"properties":{"fresh":2,"old":1}}',
+      `{"labels":["T"],"properties":{"fresh":2,"old":1}${writtenBy}}`,
     );
     await expectHealthy(lab);
   },
