@@ -72,7 +72,7 @@ describe("QU-36 an error after a commit reports the commit", () => {
   ])("a later batch that %s", async (_, statement, code) => {
     const { body, headers } = await httpRequest(`${url()}/query`, "POST", { statement });
     expect(body).toMatchObject({ code, outcome: "partial" });
-    expect(body.detail).toContain("first 2 parts");
+    expect(body.detail).toContain("first 2 batches");
     expect(headers.has("retry-after")).toBe(false);
     expect(await count()).toBe(2);
   });
