@@ -141,8 +141,6 @@ export class RegionAdminCommands {
   async #giveUp(args: AdminCommand["args"]): Promise<JsonValue> {
     const region = toRegion(args.region);
     await this.#write({ op: "give_up", region });
-    // The caller's next write at consistency ALL must not wait for this region.
-    await this.#deps.refresh();
     return { region, given_up: true };
   }
 
@@ -172,6 +170,8 @@ export class RegionAdminCommands {
     });
     this.#deps.invalidate();
     if (!outcome.ok) throw outcome.error;
+    // The caller's next command, or its next write at consistency ALL, must see this operation.
+    await this.#deps.refresh();
   }
 }
 

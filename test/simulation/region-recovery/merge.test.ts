@@ -227,6 +227,14 @@ test.each([
   },
 );
 
+test("MR-50 the command after a promotion sees it", async () => {
+  await using lab = await Deployment.open([EU, US], NEWEST);
+  for (const epoch of [1, 2]) {
+    expect(await lab.us.order("promote region")).toMatchObject({ promoted: US, epoch });
+    expect(await lab.us.order("region status")).toMatchObject({ promoted: US, promotion: epoch });
+  }
+});
+
 test("MR-61 clusters that were converted with different data are not merged", async () => {
   await using lab = new Deployment([EU, US], 1, { eu: NEWEST, us: NEWEST });
   for (const { storeFile, region } of lab.nodes) {
