@@ -15,13 +15,14 @@ import { startNodeEarly } from "../wiring/sqlite/application/preload/start-early
 import { substituteDrivers } from "../wiring/sqlite/application/preload/substitute-drivers.ts";
 import { substituteNodeSqlite } from "../wiring/sqlite/application/preload/substitute-node-sqlite.ts";
 import { warnUnlessOpened } from "../wiring/sqlite/application/preload/unopened-file.ts";
+import { supervisedNode } from "../wiring/sqlite/client-variables.ts";
 import { exportStartDirectory } from "../wiring/sqlite/start-directory.ts";
 
 // `NODE_OPTIONS` also reaches this package's own commands.
 if (!isOwnProgram()) {
   exportStartDirectory();
   // These come first, so that they are the last to see a call.
-  guardWrites();
+  guardWrites(supervisedNode() !== undefined);
   guardAddonOpens();
   substituteDrivers();
   substituteNodeSqlite();

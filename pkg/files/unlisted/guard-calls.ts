@@ -19,6 +19,7 @@ type Form = "sync" | "callback" | "promise";
 
 let policy: WritePolicy | undefined;
 let guard: WriteGuard | undefined;
+let wrapsCalls = false;
 /** `fs` implements some calls with others, and the guard has calls of its own. */
 let isNested = false;
 
@@ -163,6 +164,11 @@ function currentGuard(): WriteGuard | undefined {
   return guard;
 }
 
+/** Only a trial under `run` records the calls that it does not refuse. */
+function checksCalls(): boolean {
+  return wrapsCalls && policy !== undefined && (policy.canList || policy.mayRefuse);
+}
+
 function nested<T>(work: () => T): T {
   const before = isNested;
   isNested = true;
@@ -186,7 +192,7 @@ function wrap(owner: object, name: string, form: Form, check: Check, isMethod = 
   if (typeof original !== "function") return;
   const syscall = name.replace(/Sync$/, "").replace(/^(write|append)File$/, "open");
   const apply = (target: Call, self: FileHandle, args: unknown[]): unknown => {
-    const guard = isNested ? undefined : currentGuard();
+    const guard = isNested || !checksCalls() ? undefined : currentGuard();
     if (guard === undefined) return Reflect.apply(target, self, args);
     return nested(() => {
       const refusal = check(guard, isMethod ? [self.fd, ...args] : args);
@@ -226,19 +232,24 @@ function guardDescriptors(): void {
     Reflect.set(fs.promises, name, new Proxy(Reflect.get(fs.promises, name), { apply }));
 }
 
-/** Does nothing outside an instance of `run`. Later wrappers of `fs` may call these. */
-export function guardWrites(): void {
+/**
+ * Without `run`, the wrappers take effect with `adoptPolicy`. Later wrappers of `fs` may call them.
+ * @param isSupervised - the process runs under `run`, which gives a script no policy
+ */
+export function guardWrites(isSupervised: boolean): void {
   // A worker may have an environment of its own.
   const text = process.env[POLICY_VARIABLE] ?? getEnvironmentData(POLICY_VARIABLE);
-  if (typeof text !== "string") return;
-  setEnvironmentData(POLICY_VARIABLE, text);
-  policy = JSON.parse(text) as WritePolicy;
+  if (typeof text === "string") {
+    setEnvironmentData(POLICY_VARIABLE, text);
+    policy = JSON.parse(text) as WritePolicy;
+  } else if (isSupervised) return;
+  wrapsCalls = true;
   for (const [name, check] of Object.entries(CHECKS)) {
     wrap(fs, name, "callback", check);
     wrap(fs, `${name}Sync`, "sync", check);
     wrap(fs.promises, name, "promise", check);
   }
-  if (policy.mayRefuse && policy.settings.listed.length > 0) guardDescriptors();
+  if (policy?.mayRefuse && policy.settings.listed.length > 0) guardDescriptors();
   syncBuiltinESMExports();
 }
 
@@ -248,14 +259,14 @@ export function isReplicated(given: unknown): boolean {
   return file !== undefined && nested(() => currentGuard()?.replicates(file) === true);
 }
 
-/** Without `run`, the settings are known only at the first open, and concern only databases. */
+/** Without `run`, the settings are known only from the first open of a database, or `listen`. */
 export function adoptPolicy(load: () => WritePolicy): void {
   // The open of the named database reports invalid settings.
   policy ??= attempt(load);
 }
 
 const readOnlyFiles = new Set<string>();
-/** Without `run`, a backup is a file like any other, although this package opens it as a database. */
+/** A backup is treated as `fs` treats a file, although this package opens it as a database. */
 const copies = new Set<string>();
 
 /**
@@ -268,7 +279,7 @@ export function checkDatabase(name: string, kind: "any" | "existing" | "copy" = 
   const file = /^file:.*[?&](mode=ro|immutable=1)\b/.test(name) ? undefined : pathOf(name);
   if (file === undefined || (kind === "existing" && !fs.existsSync(file))) return false;
   const isCopy = kind === "copy";
-  if (isCopy && !process.env[POLICY_VARIABLE]) copies.add(file);
+  if (isCopy && !checksCalls()) copies.add(file);
   const refusal = !copies.has(file) && nested(() => currentGuard()?.openDatabase(file));
   if (!refusal) return false;
   const named = isCopy || refusal.code !== "EROFS" ? undefined : policy?.settings.database;

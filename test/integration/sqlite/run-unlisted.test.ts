@@ -94,14 +94,43 @@ it("WR-1 WR-3 a cluster refuses unlisted writes, and a move that would lose anot
   await activeOf(others);
 });
 
-it("WR-1 without run, a member of a cluster is refused another database, but no file", async () => {
-  const [env] = await clusterEnvironments("raft", { NORNICDB_LOCAL_FILES: "cache.db" });
+it("WR-1 without run, a member of a cluster is refused another database, and a file", async () => {
+  const [env] = await clusterEnvironments("raft", { NORNICDB_LOCAL_FILES: "cache.db,logs" });
   const app = `${ATTEMPT}
-    for (const file of ["App.db", "cache.db"]) attempt(file, () => new Database(file));
-    attempt("file", () => fs.writeFileSync("key", "x"));`;
+    const { writeFileSync } = fs;
+    const server = require("net").createServer().listen(0, "127.0.0.1", () => {
+      attempt("file", () => writeFileSync("upload", "x"));
+      attempt("local", () => fs.mkdirSync("logs/today", { recursive: true }));
+      for (const file of ["App.db", "cache.db"]) attempt(file, () => new Database(file));
+      server.close();
+    });`;
   const machine = new Machine(env, { "app.cjs": app });
   const program = machine.node(["--require", `${ROOT}/dist/lib/register.cjs`, "app.cjs"]);
   await program.exited;
-  expect(program.printed("outcome")).toEqual(["App.db SQLITE_CANTOPEN", "cache.db ok", "file ok"]);
-  expect(existsSync(machine.at("App.db"))).toBe(false);
+  expect(program.printed("outcome")).toEqual([
+    ...["file EROFS", "local ok"],
+    ...["App.db SQLITE_CANTOPEN", "cache.db ok"],
+  ]);
+  expect(["App.db", "upload"].filter((name) => existsSync(machine.at(name)))).toEqual([]);
+});
+
+it.each([
+  ["with run", true],
+  ["without run", false],
+])("WR-1 a node that restores itself is refused an unlisted file, %s", async (_, hasRun) => {
+  const app = `${ATTEMPT}
+    const db = new Database("app.db").exec("CREATE TABLE t (v)");
+    attempt("file", () => fs.writeFileSync("upload", "x"));
+    db.backup("copy.db").catch((error) => console.log("outcome copy", error.code))
+      .then(() => console.log("done")); setInterval(() => {}, 1000);`;
+  const settings = {
+    NORNICDB_BACKUP_URL: `file://${scratchDirectory()}`,
+    NORNICDB_BACKUP_RESTORE_IF_EMPTY: "true",
+  };
+  const machine = new Machine(settings, { "app.cjs": app });
+  const program = hasRun
+    ? machine.run(["node", "app.cjs"])
+    : machine.node(["--require", `${ROOT}/dist/lib/register.cjs`, "app.cjs"]);
+  await program.prints("done");
+  expect(program.printed("outcome")).toEqual(["file EROFS", "copy SQLITE_CANTOPEN"]);
 });

@@ -15,7 +15,7 @@ import { withHint } from "../../../sqlite/drivers/errors.ts";
 import { LAUNCH_VARIABLE } from "../../../sqlite/drivers/link/frames.ts";
 import type { DriverNode } from "../../../sqlite/drivers/node.ts";
 import { pathOf } from "../../../sqlite/file/path-of.ts";
-import { applicationSettings } from "../application-settings.ts";
+import { type ApplicationSettings, applicationSettings } from "../application-settings.ts";
 import { supervisedNode } from "../client-variables.ts";
 import { standardErrorLogger } from "../standard-error-logger.ts";
 import { type StartedNode, startDriverNode } from "../thread/start-driver-node.ts";
@@ -38,7 +38,7 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
     );
   if (file === undefined || !isSamePath(opened, file)) {
     recordOtherOpen(path.resolve(opened));
-    if (supervisedNode() === undefined) adoptPolicy(policyWithoutRun);
+    if (supervisedNode() === undefined) adoptPolicy(() => policyWithoutRun(applicationSettings(process.env)));
     if (isCopy) checkDatabase(filename, "copy");
     return undefined;
   }
@@ -49,8 +49,7 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
   return started.node;
 }
 
-function policyWithoutRun(): WritePolicy {
-  const { files, config } = applicationSettings(process.env);
+function policyWithoutRun({ files, config }: ApplicationSettings): WritePolicy {
   return writePolicy(files, { canList: false, mode: config.mode });
 }
 
@@ -75,6 +74,7 @@ function start(file: string | undefined): StartedNode {
     return startDriverNode({ ...supervised, launch, logger: standardErrorLogger() });
   }
   const settings = applicationSettings(process.env);
+  adoptPolicy(() => policyWithoutRun(settings));
   const options = { file, dataDir: settings.config.dataDir, logger: settings.logger, settings };
   return isMainThread ? startInMainThread(options) : startDriverNode(options);
 }
