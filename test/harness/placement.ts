@@ -29,6 +29,8 @@ const IN_PROCESSES = [
   /-docs/,
   /^backup\/(commands|ownership|runbook|s3)/,
   /^cli\/cluster-command/,
+  // A pool's `end` does not await its sockets, to which a node in this process would send an error.
+  /^clients\//,
   /^compat\/(application-upgrade|supervised-)/,
   /^console\/(?!browser)/,
   /^frontend\/(bolt|server|silent-upstream)\.test/,
