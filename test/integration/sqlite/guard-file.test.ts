@@ -154,7 +154,9 @@ it("GF-4 replaces the adoption marker of 0.7.0 with a guard file, and at level 1
   const port = await freePorts(1);
   const shell = await shellOf(app, { NORNICDB_ADMIN_ADDR: `127.0.0.1:${port}` });
   await shell.prints("sqlite_source_differs");
-  expect(fs.readFileSync(app.at("app.db"), "utf8")).toMatch(/^This is not a database/);
+  // The node compares the file first, and replaces it afterwards.
+  const content = () => fs.readFileSync(app.at("app.db"), "utf8");
+  await expect.poll(content).toMatch(/^This is not a database/);
   const finish = [NORNICCTL, "--endpoint", `http://127.0.0.1:${port}`, "upgrade", "finish"];
   expect(await app.run({}, finish)).toMatchObject({ exit: 0 });
   await until(
