@@ -5,7 +5,7 @@ import path from "node:path";
 const RECORD = "tools/test-times.tsv";
 
 /** The CPU seconds that all recorded files may take together. Lower it when they get faster. */
-export const BUDGET_SECONDS = 9_000;
+export const BUDGET_SECONDS = 7_200;
 
 /** @typedef {{ cpu: number, seconds: number }} Time - CPU time and elapsed time, in seconds */
 
