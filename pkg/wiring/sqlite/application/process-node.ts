@@ -38,7 +38,8 @@ export function nodeOf(filename: string, isCopy = false): DriverNode | undefined
     );
   if (file === undefined || !isSamePath(opened, file)) {
     recordOtherOpen(path.resolve(opened));
-    if (supervisedNode() === undefined) adoptPolicy(() => policyWithoutRun(applicationSettings(process.env)));
+    if (supervisedNode() === undefined)
+      adoptPolicy(() => policyWithoutRun(applicationSettings(process.env)));
     if (isCopy) checkDatabase(filename, "copy");
     return undefined;
   }
