@@ -74,7 +74,10 @@ describe("prometheusMetrics", () => {
 describe("eventLoopDelay", () => {
   test("measures a blocked loop, and reset clears it", async () => {
     const delay = eventLoopDelay({ resolutionMs: 1 });
-    const turn = () => new Promise<void>((resolve) => void setTimeout(resolve, 5));
+    // Node.js runs overdue timers in one pass, so only a later pass surely follows the monitor's.
+    const turn = async () => {
+      for (const _ of [1, 2]) await new Promise((done) => setTimeout(() => setImmediate(done), 5));
+    };
     await turn();
     const end = performance.now() + 30;
     while (performance.now() < end);
