@@ -18,7 +18,7 @@ export function withOwnVersions(
   if (entity === undefined || superseded || (kind !== "update_delete" && kind !== "edge_end"))
     return conflict;
   const deleting = [winner, ...losers].filter(({ value }) => value === undefined);
-  const rivals = new Set(deleting.map(({ origin }) => origin));
+  const deletingRegions = new Set(deleting.map(({ origin }) => origin));
   const own = (side: ConflictVersion): ConflictVersion => {
     if (side.value === undefined) return side;
     const written = writtenIn(side.origin, entity);
@@ -28,10 +28,10 @@ export function withOwnVersions(
       ...Array.from(written.properties, ([name, one]) => [`property:${name}`, one] as const),
     ];
     const writtenBy = fields.flatMap(([field, register]) => {
-      const rival = writersOf(register as Register, resolver).find(
-        (origin) => origin !== side.origin && rivals.has(origin),
+      const writer = writersOf(register as Register, resolver).find(
+        (origin) => origin !== side.origin && deletingRegions.has(origin),
       );
-      return rival === undefined ? [] : [[field, rival] as const];
+      return writer === undefined ? [] : [[field, writer] as const];
     });
     // Regions add fields in different orders.
     writtenBy.sort(([a], [b]) => (a < b ? -1 : 1));
